@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 _OURS = Path(sys.executable).parent
+UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")  # Kubernetes 1.34 and Helm, by scripts/test
 PACKAGES = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
@@ -34,7 +35,7 @@ def find(name: str) -> str | None:
     if name == "kubectl":
         return shutil.which(name, path=str(_OURS)) or shutil.which(name)
     folders = [folder for folder in os.get_exec_path() if Path(folder).resolve() != _OURS.resolve()]
-    return shutil.which(name, path=os.pathsep.join([*folders, "/usr/sbin", "/sbin"]))
+    return shutil.which(name, path=os.pathsep.join([str(UPSTREAM), *folders, "/usr/sbin", "/sbin"]))
 
 
 def missing(*names: str) -> str:
