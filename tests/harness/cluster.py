@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from harness import judges, warm_programs
+from harness import isolation, judges, warm_programs
 from harness.kubectl import Kubectl
 from harness.ports import free_port
 from harness.terminal import on_terminal
@@ -50,6 +50,7 @@ class Cluster:
         return Kubectl(self.kubectl_program or judges.find("kubectl") or "kubectl", self.kubeconfig, environment=self.environment)
 
     def command(self, verb: str, *args: str) -> list[str]:
+        assert "--offline=false" not in args or isolation.is_sealed(), "a cluster with a way out belongs inside isolation.sealed()"
         return [*self.as_user, self.program, verb, f"--name={self.name}", *args]
 
     def run(self, verb: str, *args: str, stdin: str = "", timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:

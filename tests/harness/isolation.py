@@ -7,12 +7,15 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from xdist.scheduler import LoadScopeScheduling
 
 from harness.article_table import STYLE
 
 ROOT = Path(__file__).parents[2]
 CLONE_NEWNET = 0x40000000
+NETWORK = "/proc/thread-self/ns/net"
+_sealed: set[str] = set()
 
 
 @functools.cache
@@ -48,6 +51,26 @@ def own_network() -> None:
 
         with IPRoute() as network:
             network.link("set", index=1, state="up")
+
+
+@contextlib.contextmanager
+def sealed() -> Iterator[None]:
+    """For the block this thread, and what it starts, is in a new network that has only a loopback. Without the right to that the test is skipped."""
+    with open(NETWORK) as before:
+        own_network()
+        if os.path.samestat(os.fstat(before.fileno()), os.stat(NETWORK)):
+            pytest.skip("needs the right to make a network namespace")
+        name = os.readlink(NETWORK)
+        _sealed.add(name)
+        try:
+            yield
+        finally:
+            _sealed.remove(name)
+            assert ctypes.CDLL(None).setns(before.fileno(), CLONE_NEWNET) == 0
+
+
+def is_sealed() -> bool:
+    return os.readlink(NETWORK) in _sealed
 
 
 @contextlib.contextmanager

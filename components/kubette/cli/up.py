@@ -13,9 +13,10 @@ from kubette.cli.errors import CommandError, PhaseError
 from kubette.cli.hard_way import HardWay
 from kubette.cli.progress import Progress
 from kubette.component_base import interpreter, version
-from kubette.component_base.flags import FlagSet
+from kubette.component_base.flags import FlagSet, parse_bool
 from kubette.machines import client, layout, own_python, spec
 
+OFFLINE_VARIABLE = "KUBETTE_OFFLINE"
 STYLES: dict[str, type[BringUp]] = {"kubeadm": BringUp, "systemd": HardWay}
 
 
@@ -28,6 +29,7 @@ def flags() -> FlagSet:
     flag_set.string("style", "kubeadm", "How the cluster is set up: kubeadm, or systemd (all processes are units, as in Kubernetes The Hard Way).")
     flag_set.bool("machines-only", False, "Give the machines power and leave kubeadm init and kubeadm join to you.")
     flag_set.string("etcd", "stacked", f"Where etcd is: stacked (on the control planes) or external (on a machine of its own, {spec.ETCD_MACHINE}).")
+    flag_set.bool("offline", False, f"Let nothing leave this computer. Remembered until --offline=false; ${OFFLINE_VARIABLE} stands for the flag.")
     flag_set.bool("retain", False, "Keep a new cluster that failed to start, for inspection.")
     return flag_set
 
@@ -39,7 +41,7 @@ def run(options: Any) -> int:
     wanted = spec.plan(
         options.name, options.control_planes, options.workers, options.kubernetes_version, options.style, options.api_port, options.etcd
     )
-    wanted = dataclasses.replace(wanted, by_hand=options.machines_only)
+    wanted = dataclasses.replace(wanted, by_hand=options.machines_only, offline=options.offline)
     if wanted.by_hand and wanted.style != "kubeadm":
         raise CommandError("--machines-only is for --style kubeadm")
     if wanted.by_hand and wanted.external_etcd:
@@ -54,6 +56,7 @@ def run(options: Any) -> int:
         )
     is_new = not place.exists()
     cluster = wanted if is_new else _existing(place, wanted, options.changed)
+    cluster = dataclasses.replace(cluster, offline=_is_offline(options, cluster))
     host_checks.check_rights()
     chosen = options.api_port if "api-port" in options.changed else cluster.api_port
     api_socket = host_checks.reserve_api_port(options.name, chosen, "api-port" in options.changed)
@@ -94,6 +97,17 @@ def run(options: Any) -> int:
         for complaint in surroundings.complaints(control.status()):
             progress.say(f"warning: {complaint}")
     return 0
+
+
+def _is_offline(options: Any, cluster: spec.Cluster) -> bool:
+    """By the flag, else by the environment, else as it was."""
+    if "offline" in options.changed:
+        return bool(options.offline)
+    text = os.environ.get(OFFLINE_VARIABLE)
+    try:
+        return parse_bool(text) if text else cluster.offline
+    except ValueError:
+        raise CommandError(f'invalid value "{text}" of {OFFLINE_VARIABLE}: must be true or false') from None
 
 
 def _interrupt(*_: object) -> NoReturn:

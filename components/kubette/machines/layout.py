@@ -11,11 +11,18 @@ from pathlib import Path
 from kubette.machines import spec
 from kubette.stdx import files
 
+IMAGE_STORE = ".images"  # no cluster can have this name
+
 
 def home() -> Path:
     """The folder of all clusters."""
     configured = os.environ.get("KUBETTE_HOME")
     return Path(configured).absolute() if configured else Path.home() / ".kubette"
+
+
+def image_store() -> Path:
+    """The images of all clusters."""
+    return home() / IMAGE_STORE
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +43,10 @@ class Layout:
     def ssh_socket(self) -> Path:
         """The door between the machines, shown to each of them."""
         return self.root / "ssh.sock"
+
+    @property
+    def image_store(self) -> Path:
+        return self.root.parent / IMAGE_STORE
 
     @property
     def lock_file(self) -> Path:

@@ -12,12 +12,13 @@ import uuid
 from pathlib import Path
 
 from kubette.component_base import interpreter, shipped_files
-from kubette.machines import cgroups, etc_files, namespaces, spec, ssh
+from kubette.machines import cgroups, etc_files, layout, namespaces, spec
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
 from kubette.stdx import files
 
 SYSTEM_DIRECTORIES = ("usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32", "nix")
+IMAGE_STORE = "var/lib/kubette/images"
 OWN_DIRECTORIES = {
     "etc": 0o755,
     "var": 0o755,
@@ -30,6 +31,7 @@ OWN_DIRECTORIES = {
     "usr/local/bin": 0o755,
     "var/cache": 0o755,
     "var/lib": 0o755,
+    IMAGE_STORE: 0o755,
     "var/log": 0o755,
     "var/log/journal": 0o755,
     "var/mail": 0o755,
@@ -106,7 +108,7 @@ def _copy_public(source: Path, target: Path) -> None:
             shutil.copy2(source, target, follow_symlinks=False)
 
 
-def assemble(root: Path, programs: Path, ssh_socket: Path) -> None:
+def assemble(root: Path, place: layout.Layout, doors: dict[str, Path]) -> None:
     """Put the tree together and make it the root. Called by the machine's PID 1, in its own mount and pid namespaces."""
     namespaces.make_mounts_private()
     namespaces.bind(root, root)
@@ -114,7 +116,7 @@ def assemble(root: Path, programs: Path, ssh_socket: Path) -> None:
     own_bin = root / "usr/local/bin"
     own_bin_fd = os.open(own_bin, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     _system_directories(root)
-    _lay_programs(root, programs, own_bin_fd)
+    _lay_programs(root, place.programs, own_bin_fd)
     os.close(own_bin_fd)
     _unit_files(root)
     # Before the trees: Python or the state may well live under the host's /tmp.
@@ -127,7 +129,8 @@ def assemble(root: Path, programs: Path, ssh_socket: Path) -> None:
             # Containers that run as another user have to pass through to the interpreter.
             (root / "root").chmod(0o711)
     _devices(root)
-    _ssh_door(root, ssh_socket)
+    _doors(root, doors)
+    namespaces.bind(place.image_store, root / IMAGE_STORE, read_only=True)
     namespaces.pivot_root(root)
     _protect_host()
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
@@ -202,12 +205,13 @@ def _fresh_directories(root: Path) -> None:
     cgroups.mount_own(root / "sys/fs/cgroup")
 
 
-def _ssh_door(root: Path, ssh_socket: Path) -> None:
-    """The supervisor's socket, in a folder that only root may enter."""
-    target = root / ssh.DOOR.lstrip("/")
-    target.parent.mkdir(mode=0o700)
-    target.touch()
-    namespaces.bind(ssh_socket, target)
+def _doors(root: Path, doors: dict[str, Path]) -> None:
+    """The supervisor's sockets by their paths on the machine, in a folder that only root may enter."""
+    for path, source in doors.items():
+        target = root / path.lstrip("/")
+        target.parent.mkdir(mode=0o700, exist_ok=True)
+        target.touch()
+        namespaces.bind(source, target)
 
 
 def _devices(root: Path) -> None:

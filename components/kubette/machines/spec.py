@@ -57,7 +57,8 @@ class Machine:
 @dataclass(frozen=True, slots=True)
 class Cluster:
     """The whole of `cluster.json`. `initialized`: there is a control plane (`kubeadm init` has succeeded); `joined`: machines that are nodes;
-    `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was given the default StorageClass."""
+    `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was given the default StorageClass.
+    `offline`: nothing of it leaves the computer."""
 
     name: str
     kubernetes_version: str
@@ -68,6 +69,7 @@ class Cluster:
     joined: tuple[str, ...] = field(default=())
     by_hand: bool = False
     has_storage: bool = False
+    offline: bool = True
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:
@@ -130,6 +132,7 @@ class Cluster:
             "joined": list(self.joined),
             "byHand": self.by_hand,
             "hasStorage": self.has_storage,
+            "offline": self.offline,
             "machines": [{**asdict(m), "address": m.address} for m in self.machines],
         }
 
@@ -147,6 +150,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
             joined=tuple(data["joined"]),
             by_hand=data.get("byHand", False),
             has_storage=data.get("hasStorage", False),
+            offline=data.get("offline", True),  # a cluster that was made without a way out gets none unasked
         )
     except (KeyError, TypeError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error

@@ -17,31 +17,12 @@ from kubette.machines import enter, machine, namespaces, root_tree
 from kubette.stdx import descriptors
 
 REQUEST_BYTES_MAX = 1 << 17
-REQUEST_TIMEOUT_S = 5.0
 STREAMS = 3
 HUNG_UP = 255  # ssh's own exit status
 
 
-def serve(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
-    """Fork a child for one client. `init_pid` answers PID 1 of a machine by its name; 0 for one that is off, LookupError for none."""
-    if os.fork():
-        connection.close()
-        return
-    code = 1
-    try:
-        machine.reset_after_fork({connection.fileno()})
-        namespaces.die_with_parent(signal.SIGKILL)
-        connection.setblocking(True)
-        connection.settimeout(REQUEST_TIMEOUT_S)
-        _answer(connection, init_pid)
-        code = 0
-    except (OSError, ValueError, KeyError):
-        pass  # a client that is no ssh, or went away
-    finally:
-        os._exit(code)
-
-
-def _answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
+def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
+    """One client. `init_pid` answers PID 1 of a machine by its name; 0 for one that is off, LookupError for none."""
     text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, STREAMS)
     request = json.loads(text)
     name, command, term = str(request["machine"]), [str(word) for word in request["command"]], str(request["term"])

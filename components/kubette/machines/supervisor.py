@@ -20,7 +20,7 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
-from kubette.machines import cgroups, gateway, layout, machine, namespaces, network, power, processes, programs, spec, ssh_door
+from kubette.machines import cgroups, doors, gateway, layout, machine, namespaces, network, power, processes, programs, spec, ssh_door
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.power import State
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -129,6 +129,7 @@ class Supervisor:
     def run(self, ready: Callable[[], None]) -> None:
         """Serve until `Shutdown` or a signal; `ready` is called when the control socket is open."""
         namespaces.adopt_orphans()
+        self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
         programs.write_layer(self._layout.programs)
         self._cgroup = cgroups.make(self._cluster.name)
         self._switch_fd = _make_switch()
@@ -166,7 +167,7 @@ class Supervisor:
             sock, _ = listener.accept()
         except OSError:
             return
-        ssh_door.serve(sock, self._init_pid)
+        doors.serve(sock, lambda client: ssh_door.answer(client, self._init_pid))
 
     def _init_pid(self, name: str) -> int:
         slot = self._slots[name]

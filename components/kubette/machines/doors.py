@@ -1,0 +1,31 @@
+"""Doors: sockets of the supervisor's that lie in /run/kubette of every machine, for its root alone.
+
+Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody knocks.
+"""
+
+import os
+import signal
+import socket
+from collections.abc import Callable
+
+from kubette.machines import machine, namespaces
+
+REQUEST_TIMEOUT_S = 5.0
+
+
+def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) -> None:
+    """Fork a child that answers one client."""
+    if os.fork():
+        connection.close()
+        return
+    code = 1
+    try:
+        machine.reset_after_fork({connection.fileno()})
+        namespaces.die_with_parent(signal.SIGKILL)
+        connection.settimeout(REQUEST_TIMEOUT_S)
+        answer(connection)
+        code = 0
+    except (OSError, ValueError, KeyError):
+        pass  # a client that speaks something else, or went away
+    finally:
+        os._exit(code)
