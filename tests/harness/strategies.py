@@ -4,8 +4,8 @@ from typing import Any
 
 from kubette.api.kinds import KindTable
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.registry.strategies import strategy_for
-from kubette.kube_apiserver.registry.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.lookup import strategy_for
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 Object = dict[str, Any]
 LATEST = 37

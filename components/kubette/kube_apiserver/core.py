@@ -19,8 +19,8 @@ from kubette.kube_apiserver.auth.interfaces import Authorizer, UserInfo
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.filters.negotiation import PLAIN, Form
 from kubette.kube_apiserver.identity import Identity
+from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.kube_apiserver.node_proxy import Dialer
-from kubette.kube_apiserver.registry.strategy import Context
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.resources import Resource, Resources
 from kubette.kube_apiserver.storage.feed import Feed

@@ -7,8 +7,8 @@ from typing import Any
 from kubette.api import conversions
 from kubette.api.kinds import Kind, KindTable
 from kubette.apimachinery.schema import Schema, Schemas
-from kubette.kube_apiserver.registry import strategies
-from kubette.kube_apiserver.registry.strategy import Strategy
+from kubette.kube_apiserver.kinds import lookup
+from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Store
@@ -68,7 +68,7 @@ class Resources:
                 if store is None:
                     store = self._stores[stored.storage_prefix] = store_of(stored)
             schema = schemas.for_gvk(kind.group, kind.version, kind.kind)
-            resource = Resource(kind, stored, schema, strategies.strategy_for(stored, kind), store, table.minor)
+            resource = Resource(kind, stored, schema, lookup.strategy_for(stored, kind), store, table.minor)
             self._resources[kind.group, kind.version, kind.resource] = resource
             if (kind.group, kind.resource) not in self._by_group or resource.is_stored_version:
                 self._by_group[kind.group, kind.resource] = resource

@@ -12,7 +12,7 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.kube_apiserver.auth.rbac_rules import Rule
-from kubette.kube_apiserver.registry import object_meta
+from kubette.kube_apiserver.kinds.shared import object_meta
 
 Object = dict[str, Any]
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]

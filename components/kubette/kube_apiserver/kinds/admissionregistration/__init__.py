@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group admissionregistration.k8s.io."""

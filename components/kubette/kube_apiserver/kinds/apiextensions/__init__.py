@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group apiextensions.k8s.io."""

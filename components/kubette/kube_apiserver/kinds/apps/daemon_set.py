@@ -1,0 +1,92 @@
+"""Pure: daemon sets."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import pod_validation
+from kubette.kube_apiserver.kinds.shared import object_meta, workload
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Context, Object
+
+Errors = list[FieldError]
+
+# The template's own generation, from before ControllerRevisions; kubectl still shows it.
+_TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+
+
+class DaemonSetStrategy(workload.WorkloadStrategy):
+    initial_status = {"currentNumberScheduled": 0, "numberMisscheduled": 0, "desiredNumberScheduled": 0, "numberReady": 0}
+    printer_columns = cells.columns(
+        "Name", "Desired#", "Current#", "Ready#", "Up-to-date#", "Available#", "Node Selector", "Age", "Containers*", "Images*", "Selector*"
+    )
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        workload.default_template(spec)
+        strategy = spec.setdefault("updateStrategy", {})
+        if not strategy.get("type"):
+            strategy["type"] = "RollingUpdate"
+        if strategy["type"] == "RollingUpdate":
+            rolling = strategy.setdefault("rollingUpdate", {})
+            rolling.setdefault("maxUnavailable", 1)
+            rolling.setdefault("maxSurge", 0)
+        spec.setdefault("revisionHistoryLimit", 10)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        meta.metadata(obj).setdefault("annotations", {}).setdefault(_TEMPLATE_GENERATION, "1")
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        super().prepare_for_update(obj, old, subresource, context)
+        if subresource == "status":
+            return
+        generation = int(meta.annotations(old).get(_TEMPLATE_GENERATION) or 0)
+        if (obj.get("spec") or {}).get("template") != (old.get("spec") or {}).get("template"):
+            generation += 1
+        if generation:
+            meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        selector, template = spec.get("selector"), spec.get("template") or {}
+        errors = object_meta.label_selector(selector, "spec.selector")
+        if not errors:
+            errors += workload.unmatched(template, selector, "spec.template")
+        if selector is not None and not selector.get("matchLabels") and not selector.get("matchExpressions"):
+            errors.append(field_errors.invalid("spec.selector", selector, "empty selector is invalid for daemonset"))
+        errors += pod_validation.pod_template(template, "spec.template")
+        errors += workload.runs_for_ever(template, "spec.template", "DaemonSet")
+        errors += not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
+        strategy = spec.get("updateStrategy") or {}
+        if strategy.get("type") == "RollingUpdate":
+            errors += _rolling_update(strategy.get("rollingUpdate") or {}, "spec.updateStrategy.rollingUpdate")
+        elif strategy.get("type") != "OnDelete":
+            errors.append(field_errors.not_supported("spec.updateStrategy", strategy, ("RollingUpdate", "OnDelete")))
+        return errors + not_negative(spec.get("revisionHistoryLimit"), "spec.revisionHistoryLimit")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        fields = ("desiredNumberScheduled", "currentNumberScheduled", "numberReady", "updatedNumberScheduled", "numberAvailable")
+        node_selector = cells.labels((cells.template(obj).get("spec") or {}).get("nodeSelector"))
+        counts = [cells.status(obj).get(field) or 0 for field in fields]
+        return [
+            cells.name(obj),
+            *counts,
+            node_selector,
+            cells.age(obj, now),
+            *cells.containers(cells.template(obj)),
+            cells.selector(cells.spec(obj).get("selector")),
+        ]
+
+
+def _rolling_update(rolling: Object, path: str) -> Errors:
+    fields = [(rolling.get(name), child(path, name)) for name in ("maxUnavailable", "maxSurge")]
+    errors = [error for value, where in fields for error in workload.int_or_percent(value, where)]
+    errors += [error for value, where in fields for error in workload.at_most_all(value, where)]
+    unavailable, surge = (not workload.is_zero(value) for value, _ in fields)
+    if unavailable and surge:
+        errors.append(field_errors.invalid(fields[1][1], fields[1][0], "may not be set when maxUnavailable is non-zero"))
+    elif not unavailable and not surge:
+        errors.append(field_errors.required(fields[0][1], "cannot be 0 when maxSurge is 0"))
+    return errors

@@ -1,0 +1,76 @@
+"""Pure: deployments."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Object
+
+Errors = list[FieldError]
+
+
+class DeploymentStrategy(workload.WorkloadStrategy):
+    initial_status = {}
+    printer_columns = cells.columns("Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*")
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        workload.default_template(spec)
+        spec.setdefault("replicas", 1)
+        strategy = spec.setdefault("strategy", {})
+        if not strategy.get("type"):
+            strategy["type"] = "RollingUpdate"
+        if strategy["type"] == "RollingUpdate":
+            rolling = strategy.setdefault("rollingUpdate", {})
+            rolling.setdefault("maxUnavailable", "25%")
+            rolling.setdefault("maxSurge", "25%")
+        spec.setdefault("revisionHistoryLimit", 10)
+        spec.setdefault("progressDeadlineSeconds", 600)
+
+    def generation_changes(self, obj: Object, old: Object) -> bool:
+        # Annotations of a deployment count too: rollbacks and pauses of old were written there.
+        return super().generation_changes(obj, old) or meta.annotations(obj) != meta.annotations(old)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors = not_negative(spec.get("replicas"), "spec.replicas")
+        errors += workload.selected_template(spec, "deployment")
+        errors += workload.runs_for_ever(spec.get("template") or {}, "spec.template", "ReplicaSet")
+        errors += _strategy(spec.get("strategy") or {}, "spec.strategy")
+        for name in ("minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"):
+            errors += not_negative(spec.get(name), f"spec.{name}")
+        deadline = spec.get("progressDeadlineSeconds")
+        if deadline is not None and deadline <= (spec.get("minReadySeconds") or 0):
+            errors.append(field_errors.invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds"))
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas', 1)}"
+        counts = [status.get("updatedReplicas") or 0, status.get("availableReplicas") or 0]
+        return [cells.name(obj), ready, *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
+
+
+def _strategy(strategy: Object, path: str) -> Errors:
+    kind, rolling = strategy.get("type"), strategy.get("rollingUpdate")
+    if kind == "Recreate":
+        if rolling is not None:
+            text = "may not be specified when strategy `type` is 'Recreate'"
+            return [field_errors.forbidden(child(path, "rollingUpdate"), text)]
+        return []
+    if kind != "RollingUpdate":
+        return [field_errors.not_supported(path, strategy, ("Recreate", "RollingUpdate"))]
+    if rolling is None:
+        return [field_errors.required(child(path, "rollingUpdate"), "this should be defaulted and never be nil")]
+    return _rolling_update(rolling, child(path, "rollingUpdate"))
+
+
+def _rolling_update(rolling: Object, path: str) -> Errors:
+    unavailable, surge, where = rolling.get("maxUnavailable"), rolling.get("maxSurge"), child(path, "maxUnavailable")
+    errors = workload.int_or_percent(unavailable, where) + workload.int_or_percent(surge, child(path, "maxSurge"))
+    if workload.is_zero(unavailable) and workload.is_zero(surge):
+        errors.append(field_errors.invalid(where, unavailable, "may not be 0 when `maxSurge` is 0"))
+    return errors + workload.at_most_all(unavailable, where)

@@ -1,0 +1,36 @@
+"""Pure: replica sets: so many pods of one template."""
+
+from typing import Any
+
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Object
+
+Errors = list[FieldError]
+
+
+class ReplicaSetStrategy(workload.WorkloadStrategy):
+    initial_status = {"replicas": 0}
+    selectable = ("status.replicas",)
+    printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        workload.default_template(spec)
+        spec.setdefault("replicas", 1)
+
+    def selectable_fields(self, obj: Object) -> dict[str, str]:
+        return super().selectable_fields(obj) | {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors = not_negative(spec.get("replicas"), "spec.replicas") + not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
+        errors += workload.selected_template(spec, "deployment")  # upstream says deployment here too
+        return errors + workload.runs_for_ever(spec.get("template") or {}, "spec.template", "ReplicaSet")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        counts = [spec.get("replicas", 1), status.get("replicas") or 0, status.get("readyReplicas") or 0]
+        return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]

@@ -1,0 +1,142 @@
+"""Pure: stateful sets, their claim templates included."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core import persistent_volume_claim
+from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Context, Object
+
+Errors = list[FieldError]
+
+_RETENTION = ("Retain", "Delete")
+_MUTABLE = (
+    "replicas",
+    "ordinals",
+    "template",
+    "updateStrategy",
+    "revisionHistoryLimit",
+    "persistentVolumeClaimRetentionPolicy",
+    "minReadySeconds",
+)
+_IMMUTABLE_TEXT = (
+    "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', "
+    "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
+)
+
+
+class StatefulSetStrategy(workload.WorkloadStrategy):
+    initial_status = {"replicas": 0, "availableReplicas": 0}
+    printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        workload.default_template(spec)
+        spec.setdefault("podManagementPolicy", "OrderedReady")
+        strategy = spec.setdefault("updateStrategy", {})
+        if not strategy.get("type"):
+            strategy["type"] = "RollingUpdate"
+            strategy.setdefault("rollingUpdate", {})
+        if strategy["type"] == "RollingUpdate" and strategy.get("rollingUpdate") is not None:
+            strategy["rollingUpdate"].setdefault("partition", 0)
+        if spec.get("ordinals") is not None:
+            spec["ordinals"].setdefault("start", 0)
+        retention = spec.setdefault("persistentVolumeClaimRetentionPolicy", {})
+        retention.setdefault("whenDeleted", "Retain")
+        retention.setdefault("whenScaled", "Retain")
+        spec.setdefault("replicas", 1)
+        spec.setdefault("revisionHistoryLimit", 10)
+        for claim in spec.get("volumeClaimTemplates") or []:
+            claim["apiVersion"], claim["kind"] = "v1", "PersistentVolumeClaim"
+            persistent_volume_claim.default(claim)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        _prepare_max_unavailable(obj, context)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        assert context is not None
+        if not subresource and "maxUnavailable" not in _rolling_update(old):
+            _prepare_max_unavailable(obj, context)
+        super().prepare_for_update(obj, old, subresource, context)
+
+    def validate(self, obj: Object) -> Errors:
+        # What cannot change later is looked at once.
+        claims = (obj.get("spec") or {}).get("volumeClaimTemplates") or []
+        errors = [
+            error
+            for index, claim in enumerate(claims)
+            for error in persistent_volume_claim.claim_spec(claim.get("spec") or {}, child(child("spec.volumeClaimTemplates", index), "spec"))
+        ]
+        service = (obj.get("spec") or {}).get("serviceName")
+        errors += [field_errors.invalid("spec.serviceName", service, text) for text in names.dns1123_label(service)] if service else []
+        return self.validate_metadata(obj) + errors + self.validate_spec(obj)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors: Errors = []
+        policy = spec.get("podManagementPolicy")
+        if policy not in ("OrderedReady", "Parallel"):
+            errors.append(field_errors.invalid("spec.podManagementPolicy", policy, "must be 'OrderedReady' or 'Parallel'"))
+        strategy = spec.get("updateStrategy") or {}
+        kind, rolling = strategy.get("type"), strategy.get("rollingUpdate")
+        if kind == "OnDelete":
+            if rolling is not None:
+                text = "only allowed for updateStrategy 'RollingUpdate'"
+                errors.append(field_errors.invalid("spec.updateStrategy.rollingUpdate", rolling, text))
+        elif kind == "RollingUpdate":
+            errors += not_negative((rolling or {}).get("partition"), "spec.updateStrategy.rollingUpdate.partition")
+            errors += _max_unavailable((rolling or {}).get("maxUnavailable"), "spec.updateStrategy.rollingUpdate.maxUnavailable")
+        else:
+            errors.append(field_errors.invalid("spec.updateStrategy", strategy, "must be 'RollingUpdate' or 'OnDelete'"))
+        retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
+        for name in ("whenDeleted", "whenScaled"):
+            if retention.get(name) not in _RETENTION:
+                errors.append(field_errors.not_supported(f"spec.persistentVolumeClaimRetentionPolicy.{name}", retention.get(name), _RETENTION))
+        for name in ("replicas", "minReadySeconds"):
+            errors += not_negative(spec.get(name), f"spec.{name}")
+        errors += not_negative((spec.get("ordinals") or {}).get("start"), "spec.ordinals.start")
+        errors += workload.selected_template(spec, "statefulset", template=_pods_template(spec), no_selector="")
+        return errors + workload.runs_for_ever(spec.get("template") or {}, "spec.template", "StatefulSet")
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]
+        return [] if fixed[0] == fixed[1] else [field_errors.forbidden("spec", _IMMUTABLE_TEXT)]
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        ready = f"{cells.status(obj).get('readyReplicas') or 0}/{cells.spec(obj).get('replicas', 1)}"
+        return [cells.name(obj), ready, cells.age(obj, now), *cells.containers(cells.template(obj))]
+
+
+def _pods_template(spec: Object) -> Object:
+    """The template as the pods will have it: each claim template is a volume, before the template's own, and hides one of its name."""
+    template: Object = spec.get("template") or {}
+    pod: Object = {name: value for name, value in (template.get("spec") or {}).items() if name not in ("hostname", "subdomain")}
+    claims = dict.fromkeys((claim.get("metadata") or {}).get("name") or "" for claim in spec.get("volumeClaimTemplates") or [])
+    if claims:
+        own = [volume for volume in pod.get("volumes") or [] if volume.get("name") not in claims]
+        pod["volumes"] = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims] + own
+    return template | {"spec": pod}
+
+
+def _rolling_update(obj: Object) -> Object:
+    found: Object = ((obj.get("spec") or {}).get("updateStrategy") or {}).get("rollingUpdate") or {}
+    return found
+
+
+def _prepare_max_unavailable(obj: Object, context: Context) -> None:
+    """Where the feature is off the field is as if it had not been sent; what an object has of it from before stays."""
+    if not context.features["MaxUnavailableStatefulSet"]:
+        _rolling_update(obj).pop("maxUnavailable", None)
+
+
+def _max_unavailable(value: Any, path: str) -> Errors:
+    if value is None:
+        return []
+    errors = workload.int_or_percent(value, path)
+    if workload.is_zero(value):
+        errors.append(field_errors.invalid(path, value, "cannot be 0"))
+    return errors + workload.at_most_all(value, path)

@@ -1,0 +1,231 @@
+"""Pure: horizontal pod autoscalers: what is scaled, by which metrics, how fast."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+Errors = list[FieldError]
+
+_SCALE_UP = {
+    "stabilizationWindowSeconds": 0,
+    "selectPolicy": "Max",
+    "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100, "periodSeconds": 15}],
+}
+_SCALE_DOWN = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
+_DIRECTIONS = (("scaleUp", _SCALE_UP), ("scaleDown", _SCALE_DOWN))
+_WINDOW_S_MAX = 3600
+_PERIOD_S_MAX = 1800
+_SOURCES = {"ContainerResource": "containerResource", "External": "external", "Object": "object", "Pods": "pods", "Resource": "resource"}
+
+
+def _directions(obj: Object) -> list[Object]:
+    behavior = (obj.get("spec") or {}).get("behavior") or {}
+    return [behavior.get(name) or {} for name, _ in _DIRECTIONS]
+
+
+def _drop_tolerances(obj: Object, context: Context) -> None:
+    if not context.features["HPAConfigurableTolerance"]:
+        for rules in _directions(obj):
+            rules.pop("tolerance", None)
+
+
+class HorizontalPodAutoscalerStrategy(Strategy):
+    initial_status = {"desiredReplicas": 0, "currentMetrics": None}
+    printer_columns = cells.columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age")
+
+    def default(self, obj: Object) -> None:
+        spec = obj.setdefault("spec", {})
+        spec.setdefault("minReplicas", 1)
+        if not spec.get("metrics"):
+            target = {"type": "Utilization", "averageUtilization": 80}
+            spec["metrics"] = [{"type": "Resource", "resource": {"name": "cpu", "target": target}}]
+        if spec.get("behavior") is not None:
+            for name, defaults in _DIRECTIONS:
+                rules = spec["behavior"].setdefault(name, {})
+                for field, value in defaults.items():
+                    rules.setdefault(field, copy(value))
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        _drop_tolerances(obj, context)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        if context is not None and not subresource and not any("tolerance" in rules for rules in _directions(old)):
+            _drop_tolerances(obj, context)
+        super().prepare_for_update(obj, old, subresource, context)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors: Errors = []
+        low, high = spec.get("minReplicas"), spec.get("maxReplicas") or 0
+        if low is not None and low < 1:
+            errors.append(field_errors.invalid("spec.minReplicas", low, "must be greater than or equal to 1"))
+        if high < 1:
+            errors.append(field_errors.invalid("spec.maxReplicas", high, "must be greater than 0"))
+        if low is not None and high < low:
+            errors.append(field_errors.invalid("spec.maxReplicas", high, "must be greater than or equal to `minReplicas`"))
+        errors += _reference(spec.get("scaleTargetRef") or {}, "spec.scaleTargetRef", versioned=True)
+        for index, metric in enumerate(spec.get("metrics") or []):
+            errors += _metric(metric, child("spec.metrics", index))
+        for name, _ in _DIRECTIONS:
+            if (spec.get("behavior") or {}).get(name) is not None:
+                errors += _rules(spec["behavior"][name], f"spec.behavior.{name}")
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        reference = spec.get("scaleTargetRef") or {}
+        metrics, current = spec.get("metrics") or [], status.get("currentMetrics") or []
+        texts = [_metric_cell(metric, current[index] if index < len(current) else {}) for index, metric in enumerate(metrics)]
+        targets = ", ".join(texts[:2]) + (f" + {len(texts) - 2} more..." if len(texts) > 2 else "") if texts else "<none>"
+        minimum = spec.get("minReplicas")
+        return [
+            cells.name(obj),
+            f"{reference.get('kind')}/{reference.get('name')}",
+            targets,
+            "<unset>" if minimum is None else str(minimum),
+            spec.get("maxReplicas") or 0,
+            status.get("currentReplicas") or 0,
+            cells.age(obj, now),
+        ]
+
+
+def _segment(value: str, path: str, missing: str = "") -> Errors:
+    if not value:
+        return [field_errors.required(path, missing)]
+    return [field_errors.invalid(path, value, text) for text in names.path_segment(value)]
+
+
+def _reference(reference: Object, path: str, *, versioned: bool) -> Errors:
+    errors = [error for name in ("kind", "name") for error in _segment(reference.get(name) or "", child(path, name))]
+    version = reference.get("apiVersion") or ""
+    if versioned and "/" not in version and (version, reference.get("kind")) != ("v1", "ReplicationController"):
+        errors.append(field_errors.invalid(child(path, "apiVersion"), version, "apiVersion must specify API group"))
+    return errors
+
+
+def _metric(metric: Object, path: str) -> Errors:
+    kind = metric.get("type") or ""
+    errors: Errors = []
+    if not kind:
+        errors.append(field_errors.required(child(path, "type"), "must specify a metric source type"))
+    if kind not in _SOURCES:
+        errors.append(field_errors.not_supported(child(path, "type"), kind, tuple(_SOURCES)))
+    given = [name for name in ("object", "external", "pods", "resource", "containerResource") if metric.get(name) is not None]
+    if given:
+        errors += _source(given[0], metric[given[0]], child(path, given[0]))
+    expected = _SOURCES.get(kind)
+    if expected is not None and expected not in given:
+        errors.append(field_errors.required(child(path, expected), "must populate information for the given metric source"))
+    if len(given) > 1:
+        text = "must populate the given metric source only"
+        errors += [field_errors.forbidden(child(path, name), text) for name in given if name != expected]
+    return errors
+
+
+def _source(kind: str, source: Object, path: str) -> Errors:
+    errors: Errors = []
+    target, where = source.get("target") or {}, child(path, "target")
+    value, average, utilization = (target.get(name) for name in ("value", "averageValue", "averageUtilization"))
+    if kind in ("resource", "containerResource"):
+        if kind == "containerResource":
+            container = source.get("container") or ""
+            if not container:
+                errors.append(field_errors.required(child(path, "container"), "must specify a container"))
+            errors += [field_errors.invalid(child(path, "container"), container, text) for text in names.dns1123_label(container) if container]
+        name = source.get("name") or ""
+        if not name:
+            errors.append(field_errors.required(child(path, "name"), "must specify a resource name"))
+        elif kind == "containerResource":
+            errors = resource_validation.container_resource(name, child(path, "name")) + errors
+        errors += _target(target, where)
+        if utilization is None and average is None:
+            text = "must set either a target raw value or a target utilization"
+            errors.append(field_errors.required(child(where, "averageUtilization"), text))
+        elif utilization is not None and average is not None:
+            text = "may not set both a target raw value and a target utilization"
+            errors.append(field_errors.forbidden(child(where, "averageValue"), text))
+        return errors
+    if kind == "object":
+        errors += _reference(source.get("describedObject") or {}, child(path, "describedObject"), versioned=False)
+    metric = source.get("metric") or {}
+    errors += _segment(metric.get("name") or "", child(path, "metric.name"), "must specify a metric name")
+    errors += _target(target, where)
+    if kind == "pods":
+        if average is None or quantity.parse(average).nanos <= 0:
+            errors.append(field_errors.required(child(where, "averageValue"), "must specify a positive target averageValue"))
+    elif value is None and average is None:
+        text = (
+            "must set either a target value or averageValue" if kind == "object" else "must set either a target value for metric or a per-pod target"
+        )
+        errors.append(field_errors.required(child(where, "averageValue"), text))
+    elif kind == "external" and value is not None and average is not None:
+        errors.append(field_errors.forbidden(child(where, "value"), "may not set both a target value for metric and a per-pod target"))
+    return errors
+
+
+def _target(target: Object, path: str) -> Errors:
+    kind = target.get("type") or ""
+    errors = [] if kind else [field_errors.required(child(path, "type"), "must specify a metric target type")]
+    if kind not in ("Utilization", "Value", "AverageValue"):
+        errors.append(field_errors.invalid(child(path, "type"), kind, "must be either Utilization, Value, or AverageValue"))
+    amounts = {name: target[name] for name in ("value", "averageValue") if target.get(name) is not None}
+    errors += [field_errors.invalid(child(path, name), one, "must be positive") for name, one in amounts.items() if quantity.parse(one).nanos <= 0]
+    utilization = target.get("averageUtilization")
+    if utilization is not None and utilization < 1:
+        errors.append(field_errors.invalid(child(path, "averageUtilization"), utilization, "must be greater than 0"))
+    return errors
+
+
+def _within(value: Any, path: str, limit: int, *, zero: bool = False) -> Errors:
+    if value < 0 or (value == 0 and not zero):
+        return [field_errors.invalid(path, value, "must be greater than or equal to zero" if zero else "must be greater than zero")]
+    return [field_errors.invalid(path, value, f"must be less than or equal to {limit}")] if limit and value > limit else []
+
+
+def _rules(rules: Object, path: str) -> Errors:
+    errors: Errors = []
+    if rules.get("stabilizationWindowSeconds") is not None:
+        errors += _within(rules["stabilizationWindowSeconds"], child(path, "stabilizationWindowSeconds"), _WINDOW_S_MAX, zero=True)
+    if rules.get("selectPolicy") not in (None, "Disabled", "Max", "Min"):
+        errors.append(field_errors.not_supported(child(path, "selectPolicy"), rules["selectPolicy"], ("Disabled", "Max", "Min")))
+    if not rules.get("policies"):
+        errors.append(field_errors.required(child(path, "policies"), "must specify at least one Policy"))
+    for index, policy in enumerate(rules.get("policies") or []):
+        where = child(child(path, "policies"), index)
+        if policy.get("type") not in ("Percent", "Pods"):
+            errors.append(field_errors.not_supported(child(where, "type"), policy.get("type") or "", ("Percent", "Pods")))
+        errors += _within(policy.get("value") or 0, child(where, "value"), 0)
+        errors += _within(policy.get("periodSeconds") or 0, child(where, "periodSeconds"), _PERIOD_S_MAX)
+    return errors
+
+
+def _pair(current: Any, target: Any) -> str:
+    return f"{'<unknown>' if current is None else current}/{target}"
+
+
+def _metric_cell(metric: dict[str, Any], current: dict[str, Any]) -> str:
+    field = str(metric.get("type") or "")
+    field = field[:1].lower() + field[1:]
+    source, seen = metric.get(field) or {}, (current.get(field) or {}).get("current") or {}
+    target = source.get("target") or {}
+    match field:
+        case "resource" | "containerResource":
+            if target.get("averageValue") is not None:
+                text = _pair(seen.get("averageValue"), target["averageValue"])
+            else:
+                used, wanted = seen.get("averageUtilization"), target.get("averageUtilization")
+                text = _pair(None if used is None else f"{used}%", "<auto>" if wanted is None else f"{wanted}%")
+            return f"{source.get('name')}: {text}"
+        case "pods":
+            return _pair(seen.get("averageValue"), target.get("averageValue"))
+        case "external" | "object":
+            if target.get("averageValue") is not None:
+                return _pair(seen.get("averageValue"), target["averageValue"]) + " (avg)"
+            return _pair(seen.get("value"), target.get("value"))
+    return "<unknown type>"

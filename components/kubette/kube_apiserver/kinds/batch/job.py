@@ -1,0 +1,430 @@
+"""Pure: jobs, and what a cron job says of them."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta, names, timestamps
+from kubette.apimachinery.field_errors import OMITTED, FieldError, Struct, child, key
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.shared import field_checks, object_meta, workload
+from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+
+Errors = list[FieldError]
+
+_CONTROLLER_UID = "batch.kubernetes.io/controller-uid"
+_JOB_NAME = "batch.kubernetes.io/job-name"
+_LEGACY_CONTROLLER_UID = "controller-uid"
+_LEGACY_JOB_NAME = "job-name"
+
+_INDEXED = "Indexed"
+_MANAGED_BY_LENGTH_MAX = 63
+_INDEXED_PARALLELISM_MAX = 100_000
+_FAILED_INDEXES_MAX = 100_000
+# Above so many completions the two next limits hold for jobs with a limit per index.
+_COMPLETIONS_SOFT_LIMIT = 100_000
+_HIGH_COMPLETIONS_PARALLELISM_MAX = 10_000
+_HIGH_COMPLETIONS_FAILED_INDEXES_MAX = 10_000
+_RULES_MAX = 20
+_CONDITION_PATTERNS_MAX = 20
+_EXIT_CODES_MAX = 255
+_SUCCEEDED_INDEXES_LENGTH_MAX = 64 * 1024
+_ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
+
+
+def default_failure_policy(spec: Object) -> None:
+    for rule in (spec.get("podFailurePolicy") or {}).get("rules") or []:
+        for condition in rule.get("onPodConditions") or []:
+            condition["status"] = condition.get("status") or "True"
+
+
+class JobStrategy(Strategy):
+    """Jobs select their pods by the job's own uid, unless `manualSelector`."""
+
+    has_generation = True
+    initial_status = {}
+    selectable = ("status.successful",)
+    printer_columns = cells.columns("Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*")
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        workload.default_template(spec)
+        if spec.get("completions") is None and spec.get("parallelism") is None:
+            spec["completions"] = 1
+            spec["parallelism"] = 1
+        spec.setdefault("parallelism", 1)
+        spec.setdefault("backoffLimit", INT32_MAX if spec.get("backoffLimitPerIndex") is not None else 6)
+        spec.setdefault("completionMode", "NonIndexed")
+        spec.setdefault("suspend", False)
+        spec.setdefault("manualSelector", False)
+        spec.setdefault("podReplacementPolicy", "Failed" if spec.get("podFailurePolicy") is not None else "TerminatingOrFailed")
+        default_failure_policy(spec)
+        labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
+        if labels and not meta.labels(obj):
+            # One map, as upstream: what the template is given later, the job has too.
+            meta.metadata(obj)["labels"] = labels
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        spec = workload.spec_of(obj)
+        feature_fields.drop_disabled(workload.pod_of(obj), None, context.features)
+        if not spec.get("manualSelector"):
+            labels = spec.setdefault("template", {}).setdefault("metadata", {}).setdefault("labels", {})
+            for name, value in _generated_labels(obj).items():
+                labels.setdefault(name, value)
+            selector = spec.setdefault("selector", {})
+            selector.setdefault("matchLabels", {})[_CONTROLLER_UID] = meta.uid(obj)
+            if not meta.labels(obj):
+                # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
+                meta.metadata(obj)["labels"] = dict(labels)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        if old is not None and meta.generation(old) == meta.generation(obj):
+            return []
+        template = (obj.get("spec") or {}).get("template") or {}
+        texts = pod_warnings.template_warnings(template.get("spec") or {}, "spec.template.spec")
+        problems = names.dns1123_label(meta.name(obj)) if old is None else []
+        if problems:
+            advice = "this is used in the Pod's hostname, which can result in surprising behavior; a DNS label is recommended"
+            texts.append(f"metadata.name: {advice}: {problems}")
+        return texts
+
+    def validate(self, obj: Object) -> Errors:
+        errors = self.validate_metadata(obj)
+        errors += _generated_selector(obj) + self.validate_spec(obj)
+        spec = obj.get("spec") or {}
+        if spec.get("completionMode") == _INDEXED and (spec.get("completions") or 0) > 0:
+            hostname = f"{meta.name(obj)}-{spec['completions'] - 1}"
+            if names.dns1123_label(hostname):
+                text = f"will not able to create pod with invalid DNS label: {hostname}"
+                errors.append(field_errors.invalid("metadata.name", meta.name(obj), text))
+        return errors
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors = job_spec(spec, "spec")
+        selector = spec.get("selector")
+        wrong = [field_errors.required("spec.selector")] if selector is None else object_meta.label_selector(selector, "spec.selector")
+        if selector is None or not wrong:
+            wrong += workload.unmatched(spec.get("template") or {}, selector, "spec.template")
+        return errors + wrong
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        new_spec, old_spec = obj.get("spec") or {}, old.get("spec") or {}
+        errors = _completions_transition(new_spec, old_spec)
+        errors += immutable(new_spec.get("selector"), old_spec.get("selector"), "spec.selector")
+        errors += _template_transition(new_spec, old_spec, old)
+        for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
+            errors += immutable(new_spec.get(name), old_spec.get(name), f"spec.{name}")
+        return errors
+
+    def selectable_fields(self, obj: Object) -> dict[str, str]:
+        return super().selectable_fields(obj) | {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)}
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        succeeded = status.get("succeeded") or 0
+        wanted, parallelism = spec.get("completions"), spec.get("parallelism")
+        if wanted is not None:
+            completions = f"{succeeded}/{wanted}"
+        else:
+            completions = f"{succeeded}/1 of {parallelism}" if parallelism is not None and parallelism > 1 else f"{succeeded}/1"
+        started, finished = status.get("startTime"), status.get("completionTime")
+        duration = ""
+        if started:
+            end = timestamps.parse_time(finished) if finished else now
+            duration = timestamps.human_duration(end - timestamps.parse_time(started))
+        first = [cells.name(obj), _job_status(obj), completions, duration, cells.age(obj, now)]
+        return [*first, *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
+
+
+def _generated_labels(obj: Object) -> dict[str, str]:
+    uid, name = meta.uid(obj), meta.name(obj)
+    return {_LEGACY_CONTROLLER_UID: uid, _LEGACY_JOB_NAME: name, _CONTROLLER_UID: uid, _JOB_NAME: name}
+
+
+def _generated_selector(obj: Object) -> Errors:
+    """Whoever sends these labels himself would have the job count other pods."""
+    spec = obj.get("spec") or {}
+    if spec.get("manualSelector") or spec.get("selector") is None:
+        return []
+    labels, expected = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}, _generated_labels(obj)
+    errors = [
+        field_errors.invalid(key("spec.template.metadata.labels", name), labels, f"must be '{value}'")
+        for name, value in expected.items()
+        if labels.get(name) != value
+    ]
+    selector = spec["selector"]
+    if not object_meta.label_selector(selector, "") and workload.unmatched({"metadata": {"labels": expected}}, selector, ""):
+        errors.append(field_errors.invalid("spec.selector", selector, "`selector` not auto-generated"))
+    return errors
+
+
+def _completions_transition(new: Object, old: Object) -> Errors:
+    """Indexed jobs can be made larger and smaller together with their parallelism."""
+    completions = new.get("completions")
+    if new.get("completionMode") != _INDEXED:
+        return immutable(completions, old.get("completions"), "spec.completions")
+    if completions in (None, old.get("completions")) or completions == new.get("parallelism"):
+        return []
+    return [field_errors.invalid("spec.completions", completions, "can only be modified in tandem with spec.parallelism")]
+
+
+def _template_transition(new_spec: Object, old_spec: Object, old: Object) -> Errors:
+    """A job's template is fixed, but for scheduling directives while it is suspended and has not started."""
+    new_template, old_template = copy(new_spec.get("template") or {}), old_spec.get("template") or {}
+    if old_spec.get("suspend") and not (old.get("status") or {}).get("startTime"):
+        new_pod, old_pod = new_template.setdefault("spec", {}), old_template.get("spec") or {}
+        for name in ("nodeSelector", "tolerations", "schedulingGates"):
+            _same(new_pod, old_pod, name)
+        # Of the affinities only that to nodes may change.
+        affinity = {name: value for name, value in (new_pod.get("affinity") or {}).items() if name != "nodeAffinity"}
+        if affinity == {name: value for name, value in (old_pod.get("affinity") or {}).items() if name != "nodeAffinity"}:
+            _same(new_pod, old_pod, "affinity")
+        _same(new_template.setdefault("metadata", {}), old_template.get("metadata") or {}, "labels")
+        _same(new_template["metadata"], old_template.get("metadata") or {}, "annotations")
+    if new_template == old_template:
+        return []
+    return [field_errors.invalid("spec.template", new_spec.get("template"), field_errors.IMMUTABLE)]
+
+
+def _same(new: Object, old: Object, name: str) -> None:
+    if name in old:
+        new[name] = old[name]
+    else:
+        new.pop(name, None)
+
+
+def job_spec(spec: Object, path: str) -> Errors:
+    errors: Errors = []
+    for name in ("parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished", "backoffLimitPerIndex"):
+        errors += not_negative(spec.get(name), child(path, name))
+    if spec.get("maxFailedIndexes") is not None:
+        errors += not_negative(spec["maxFailedIndexes"], child(path, "maxFailedIndexes"))
+        if spec.get("backoffLimitPerIndex") is None:
+            errors.append(field_errors.required(child(path, "backoffLimitPerIndex"), "when maxFailedIndexes is specified"))
+    if spec.get("managedBy") is not None:
+        errors += field_checks.domain_prefixed_path(spec["managedBy"], child(path, "managedBy"))
+        if len(spec["managedBy"]) > _MANAGED_BY_LENGTH_MAX:
+            errors.append(field_errors.too_long(child(path, "managedBy"), _MANAGED_BY_LENGTH_MAX))
+    errors += _completion_mode(spec, path)
+    if spec.get("podFailurePolicy") is not None:
+        errors += _failure_policy(spec, child(path, "podFailurePolicy"))
+    if spec.get("successPolicy") is not None:
+        errors += _success_policy(spec, child(path, "successPolicy"))
+    errors += _replacement_policy(spec, child(path, "podReplacementPolicy"))
+    return errors + _template(spec, child(path, "template"))
+
+
+def _template(spec: Object, path: str) -> Errors:
+    template = spec.get("template") or {}
+    errors = pod_validation.pod_template(template, path)
+    policy, where = (template.get("spec") or {}).get("restartPolicy"), child(path, "spec.restartPolicy")
+    # The defaulted Always means that nothing was said: jobs have no default, and upstream says so.
+    if policy in ("", "Always", None):
+        errors.append(field_errors.required(where, 'valid values: "OnFailure", "Never"'))
+    elif policy not in ("OnFailure", "Never"):
+        errors.append(field_errors.not_supported(where, policy, ("OnFailure", "Never")))
+    elif spec.get("podFailurePolicy") is not None and policy != "Never":
+        errors.append(field_errors.invalid(where, policy, 'only "Never" is supported when podFailurePolicy is specified'))
+    return errors
+
+
+def _completion_mode(spec: Object, path: str) -> Errors:
+    mode = spec.get("completionMode")
+    errors: Errors = []
+    if mode not in (None, "NonIndexed", _INDEXED):
+        errors.append(field_errors.not_supported(child(path, "completionMode"), mode, ("NonIndexed", _INDEXED)))
+    elif mode == _INDEXED:
+        errors += _indexed(spec, path)
+    else:
+        text = "requires indexed completion mode"
+        given = [name for name in ("backoffLimitPerIndex", "maxFailedIndexes") if spec.get(name) is not None]
+        errors += [field_errors.invalid(child(path, name), spec[name], text) for name in given]
+    return errors
+
+
+def _indexed(spec: Object, path: str) -> Errors:
+    completions, parallelism, failed = spec.get("completions"), spec.get("parallelism") or 0, spec.get("maxFailedIndexes")
+    errors: Errors = []
+
+    def at_most(name: str, value: int, limit: int, why: str = "") -> None:
+        if value > limit:
+            errors.append(field_errors.invalid(child(path, name), value, f"must be less than or equal to {limit}{why}"))
+
+    if completions is None:
+        errors.append(field_errors.required(child(path, "completions"), f"when completion mode is {_INDEXED}"))
+    at_most("parallelism", parallelism, _INDEXED_PARALLELISM_MAX, f" when completion mode is {_INDEXED}")
+    if failed is not None:
+        if completions is not None and failed > completions:
+            errors.append(field_errors.invalid(child(path, "maxFailedIndexes"), failed, "must be less than or equal to completions"))
+        at_most("maxFailedIndexes", failed, _FAILED_INDEXES_MAX)
+    if (completions or 0) > _COMPLETIONS_SOFT_LIMIT and spec.get("backoffLimitPerIndex") is not None:
+        why = f" when completions are above {_COMPLETIONS_SOFT_LIMIT} and used with backoff limit per index"
+        if failed is None:
+            text = f"must be specified when completions is above {_COMPLETIONS_SOFT_LIMIT}"
+            errors.append(field_errors.required(child(path, "maxFailedIndexes"), text))
+        at_most("parallelism", parallelism, _HIGH_COMPLETIONS_PARALLELISM_MAX, why)
+        at_most("maxFailedIndexes", failed or 0, _HIGH_COMPLETIONS_FAILED_INDEXES_MAX, why)
+    return errors
+
+
+def _replacement_policy(spec: Object, path: str) -> Errors:
+    policy = spec.get("podReplacementPolicy")
+    supported = ("Failed",) if spec.get("podFailurePolicy") is not None else ("Failed", "TerminatingOrFailed")
+    return [] if policy in (None, *supported) else [field_errors.not_supported(path, policy, supported)]
+
+
+def _values(supported: tuple[str, ...]) -> str:
+    """As Go prints a list of strings."""
+    return "valid values: [" + " ".join(f'"{one}"' for one in supported) + "]"
+
+
+def _required_word(value: Any, path: str, supported: tuple[str, ...]) -> Errors:
+    if not value:
+        return [field_errors.required(path, _values(supported))]
+    return [] if value in supported else [field_errors.not_supported(path, value, supported)]
+
+
+def _failure_policy(spec: Object, path: str) -> Errors:
+    rules, where = spec["podFailurePolicy"].get("rules") or [], child(path, "rules")
+    errors = [field_errors.too_many(where, len(rules), _RULES_MAX)] if len(rules) > _RULES_MAX else []
+    pod = (spec.get("template") or {}).get("spec") or {}
+    containers = {one.get("name") for one in [*(pod.get("containers") or []), *(pod.get("initContainers") or [])]}
+    for index, rule in enumerate(rules):
+        errors += _failure_rule(spec, rule, child(where, index), containers)
+    return errors
+
+
+def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -> Errors:
+    if rule.get("action") == "FailIndex" and spec.get("backoffLimitPerIndex") is None:
+        errors = [field_errors.invalid(child(path, "action"), "FailIndex", "requires the backoffLimitPerIndex to be set")]
+    else:
+        errors = _required_word(rule.get("action"), child(path, "action"), _ACTIONS)
+    codes, conditions = rule.get("onExitCodes"), rule.get("onPodConditions") or []
+    if codes is not None:
+        errors += _exit_codes(codes, child(path, "onExitCodes"), containers)
+    where = child(path, "onPodConditions")
+    if len(conditions) > _CONDITION_PATTERNS_MAX:
+        errors.append(field_errors.too_many(where, len(conditions), _CONDITION_PATTERNS_MAX))
+    for index, condition in enumerate(conditions):
+        kind, at = condition.get("type") or "", child(where, index)
+        errors += [field_errors.invalid(child(at, "type"), kind, text) for text in names.qualified_name(kind)]
+        errors += _required_word(condition.get("status"), child(at, "status"), ("False", "True", "Unknown"))
+    if codes is not None and conditions:
+        errors.append(field_errors.invalid(path, OMITTED, "specifying both OnExitCodes and OnPodConditions is not supported"))
+    elif codes is None and not conditions:
+        errors.append(field_errors.invalid(path, OMITTED, "specifying one of OnExitCodes and OnPodConditions is required"))
+    return errors
+
+
+def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
+    errors = _required_word(requirement.get("operator"), child(path, "operator"), ("In", "NotIn"))
+    name = requirement.get("containerName")
+    if name is not None and name not in containers:
+        text = "must be one of the container or initContainer names in the pod template"
+        errors.append(field_errors.invalid(child(path, "containerName"), name, text))
+    values, where = requirement.get("values") or [], child(path, "values")
+    if not values:
+        errors.append(field_errors.invalid(where, requirement.get("values"), "at least one value is required"))
+    elif len(values) > _EXIT_CODES_MAX:
+        errors.append(field_errors.too_many(where, len(values), _EXIT_CODES_MAX))
+    for index, value in enumerate(values):
+        if value == 0 and requirement.get("operator") == "In":
+            errors.append(field_errors.invalid(child(where, index), value, "must not be 0 for the In operator"))
+        if value in values[:index]:
+            errors.append(field_errors.duplicate(child(where, index), value))
+    if values != sorted(values):
+        errors.append(field_errors.invalid(where, values, "must be ordered"))
+    return errors
+
+
+def _shown_policy(policy: Object | None) -> Struct | None:
+    """With the names of Go's fields."""
+    rules = [
+        {"SucceededIndexes": rule.get("succeededIndexes"), "SucceededCount": rule.get("succeededCount")} for rule in (policy or {}).get("rules") or []
+    ]
+    return None if policy is None else Struct(Rules=rules or policy.get("rules"))
+
+
+def _success_policy(spec: Object, path: str) -> Errors:
+    rules, where = spec["successPolicy"].get("rules") or [], child(path, "rules")
+    if spec.get("completionMode") != _INDEXED:
+        return [field_errors.invalid(path, _shown_policy(spec["successPolicy"]), "requires indexed completion mode")]
+    errors: Errors = []
+    if not rules:
+        errors.append(field_errors.required(where, "at least one rules must be specified when the successPolicy is specified"))
+    if len(rules) > _RULES_MAX:
+        errors.append(field_errors.too_many(where, len(rules), _RULES_MAX))
+    for index, rule in enumerate(rules):
+        errors += _success_rule(rule, spec.get("completions") or 0, child(where, index))
+    return errors
+
+
+def _success_rule(rule: Object, completions: int, path: str) -> Errors:
+    count, indexes = rule.get("succeededCount"), rule.get("succeededIndexes")
+    if count is None and indexes is None:
+        return [field_errors.required(path, "at least one of succeededCount or succeededIndexes must be specified")]
+    errors: Errors = []
+    total = 0
+    if indexes is not None:
+        where = child(path, "succeededIndexes")
+        if len(indexes) > _SUCCEEDED_INDEXES_LENGTH_MAX:
+            errors.append(field_errors.too_long(where, _SUCCEEDED_INDEXES_LENGTH_MAX))
+        try:
+            total = count_indexes(indexes, completions)
+        except ValueError as error:
+            errors.append(field_errors.invalid(where, indexes, f"error parsing succeededIndexes: {error}"))
+    if count is not None:
+        where = child(path, "succeededCount")
+        errors += not_negative(count, where)
+        if count > completions:
+            text = f"must be less than or equal to {completions} (the number of specified completions)"
+            errors.append(field_errors.invalid(where, count, text))
+        if indexes is not None and count > total:
+            text = f"must be less than or equal to {total} (the number of indexes in the specified succeededIndexes field)"
+            errors.append(field_errors.invalid(where, count, text))
+    return errors
+
+
+def count_indexes(text: str, completions: int) -> int:
+    """How many indexes `1,3-5` names. Raises ValueError in upstream's words."""
+    if not text:
+        return 0
+    total, last = 0, -1
+    for interval in text.split(","):
+        ends = interval.split("-")
+        if len(ends) > 2:
+            raise ValueError(
+                f"the fragment \"{interval}\" violates the requirement that an index interval can have at most two parts separated by '-'"
+            )
+        numbers = [_index(end, completions) for end in ends]
+        if numbers[0] > numbers[-1]:
+            raise ValueError(f"non-increasing order, previous: {numbers[0]}, current: {numbers[-1]}")
+        if numbers[0] <= last:
+            raise ValueError(f"non-increasing order, previous: {last}, current: {numbers[0]}")
+        last = numbers[-1]
+        total += last - numbers[0] + 1
+    return total
+
+
+def _index(text: str, completions: int) -> int:
+    if not re.fullmatch("[-+]?[0-9]+", text):
+        raise ValueError(f'cannot convert string to integer for index: "{text}"')
+    if int(text) >= completions:
+        raise ValueError(f'too large index: "{text}"')
+    return int(text)
+
+
+def _job_status(obj: Object) -> str:
+    for condition in ("Complete", "Failed"):
+        if meta.is_condition_true(obj, condition):
+            return condition
+    if meta.is_being_deleted(obj):
+        return "Terminating"
+    for condition in ("Suspended", "FailureTarget", "SuccessCriteriaMet"):
+        if meta.is_condition_true(obj, condition):
+            return condition
+    return "Running"

@@ -1,0 +1,179 @@
+"""Pure: requests for certificates. The requester's identity is recorded by the server; approval and issuing have a subresource each."""
+
+import base64
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, names, timestamps
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+
+Errors = list[FieldError]
+
+_USAGES = tuple(
+    sorted(
+        [
+            *(
+                "signing",
+                "digital signature",
+                "content commitment",
+                "key encipherment",
+                "key agreement",
+                "data encipherment",
+                "cert sign",
+                "crl sign",
+            ),
+            *(
+                "encipher only",
+                "decipher only",
+                "any",
+                "server auth",
+                "client auth",
+                "code signing",
+                "email protection",
+                "s/mime",
+                "ipsec end system",
+            ),
+            *("ipsec tunnel", "ipsec user", "timestamping", "ocsp signing", "microsoft sgc", "netscape sgc"),
+        ]
+    )
+)
+_MINIMUM_EXPIRATION_S = 600
+_SIGNER_LENGTH_MAX = 571
+_PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
+
+
+class CertificateSigningRequestStrategy(Strategy):
+    name_check = staticmethod(names.path_segment)
+    initial_status = {}
+    selectable = ("spec.signerName",)
+    printer_columns = cells.columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition")
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        spec = obj.setdefault("spec", {})
+        for name in ("username", "uid", "groups", "extra"):
+            spec.pop(name, None)
+        spec["username"] = context.username
+        if context.uid:
+            spec["uid"] = context.uid
+        if context.groups:
+            spec["groups"] = list(context.groups)
+        if context.extra:
+            spec["extra"] = copy(dict(context.extra))
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        super().prepare_for_update(obj, old, subresource, context)
+        restore(obj, old, "spec")
+        if subresource not in ("approval", "status"):
+            return
+        status, old_status = obj.setdefault("status", {}), old.get("status") or {}
+        if subresource == "approval":
+            restore(status, old_status, "certificate")
+        else:
+            # The signer may not approve: these conditions belong to the approver.
+            kept = [one for one in old_status.get("conditions") or [] if one.get("type") in ("Approved", "Denied")]
+            others = [one for one in status.get("conditions") or [] if one.get("type") not in ("Approved", "Denied")]
+            if kept or others:
+                status["conditions"] = [*kept, *others]
+        for condition in status.get("conditions") or []:
+            if context is not None and context.now:
+                condition.setdefault("lastUpdateTime", context.now)
+                condition.setdefault("lastTransitionTime", context.now)
+
+    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> Errors:
+        errors = super().validate_update(obj, old, subresource)
+        return errors + _conditions((obj.get("status") or {}).get("conditions") or [])
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        request, usages = spec.get("request") or "", spec.get("usages") or []
+        errors = [field_errors.invalid("spec.request", request or None, text) for text in _request_problems(request)]
+        if not usages:
+            errors.append(field_errors.required("spec.usages"))
+        for index, usage in enumerate(usages):
+            if usage not in _USAGES:
+                errors.append(field_errors.not_supported(child("spec.usages", index), usage, _USAGES))
+            if usage in usages[:index]:
+                errors.append(field_errors.duplicate(child("spec.usages", index), usage))
+        signer = spec.get("signerName") or ""
+        if signer == "kubernetes.io/legacy-unknown":
+            errors.append(field_errors.invalid("spec.signerName", signer, "the legacy signerName is not allowed via this API version"))
+        errors += _signer(signer, "spec.signerName")
+        seconds = spec.get("expirationSeconds")
+        if seconds is not None and seconds < _MINIMUM_EXPIRATION_S:
+            text = "may not specify a duration less than 600 seconds (10 minutes)"
+            errors.append(field_errors.invalid("spec.expirationSeconds", seconds, text))
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec = cells.spec(obj)
+        seconds = spec.get("expirationSeconds")
+        duration = "<none>" if seconds is None else timestamps.human_duration(seconds)
+        return [cells.name(obj), cells.age(obj, now), spec.get("signerName") or "<none>", spec.get("username") or "", duration, _condition_cell(obj)]
+
+
+def _request_problems(request: str) -> list[str]:
+    """The first PEM block is the request; text around it is fine."""
+    block = _PEM.search(base64.b64decode(request))
+    if block is None or block[1] != b"CERTIFICATE REQUEST":
+        return ["PEM block type must be CERTIFICATE REQUEST"]
+    from cryptography import x509
+
+    try:
+        x509.load_pem_x509_csr(block[0] + b"\n")
+    except ValueError as error:
+        return [str(error)]
+    return []
+
+
+def _signer(signer: str, path: str) -> Errors:
+    """`example.com/signer-name`."""
+    if not signer:
+        return [field_errors.required(path)]
+    domain, *rest = signer.split("/")
+    if len(rest) != 1:
+        return [field_errors.invalid(path, signer, "must be a fully qualified domain and path of the form 'example.com/signer-name'")]
+    labels = domain.split(".")
+    errors = [
+        field_errors.invalid(path, domain, f'validating label "{label}": {text}')
+        for label in labels
+        for text in names.dns1123_label(label)
+    ]  # fmt: skip
+    if len(labels) < 2:
+        errors.append(field_errors.invalid(path, domain, "should be a domain with at least two segments separated by dots"))
+    errors += [field_errors.invalid(path, rest[0], f'validating label "{rest[0]}": {text}') for text in names.dns1123_subdomain(rest[0])]
+    if len(signer) > _SIGNER_LENGTH_MAX:
+        errors.append(field_errors.too_long(path, _SIGNER_LENGTH_MAX))
+    return errors
+
+
+def _conditions(conditions: list[Object]) -> Errors:
+    errors: Errors = []
+    types = [one.get("type") for one in conditions]
+    for index, condition in enumerate(conditions):
+        where = child("status.conditions", index)
+        kind = condition.get("type")
+        if not kind:
+            errors.append(field_errors.required(child(where, "type")))
+        if kind in types[:index]:
+            errors.append(field_errors.duplicate(child(where, "type"), kind))
+        if condition.get("status") not in ("True", "False", "Unknown"):
+            errors.append(field_errors.required(child(where, "status")))
+        elif kind in ("Approved", "Denied", "Failed") and condition["status"] != "True":
+            errors.append(field_errors.not_supported(child(where, "status"), condition["status"], ["True"]))
+        if kind in ("Approved", "Denied") and {"Approved", "Denied"} <= set(types[: index + 1]):
+            text = "Approved and Denied conditions are mutually exclusive"
+            errors.append(field_errors.invalid(child(where, "type"), kind, text))
+    return errors
+
+
+def _condition_cell(obj: Object) -> str:
+    """`Pending`, `Approved,Issued`, `Denied`, …"""
+    types = {one.get("type") for one in cells.status(obj).get("conditions") or []}
+    text = "Denied" if "Denied" in types else "Approved" if "Approved" in types else "Pending"
+    if "Failed" in types:
+        text += ",Failed"
+    return text + ",Issued" if cells.status(obj).get("certificate") else text

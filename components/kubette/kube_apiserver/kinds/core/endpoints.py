@@ -1,0 +1,91 @@
+"""Pure: endpoints: the addresses behind a service, in the form that came before slices."""
+
+import ipaddress
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+Errors = list[FieldError]
+
+
+class EndpointsStrategy(Strategy):
+    allow_create_on_update = True
+    printer_columns = cells.columns("Name", "Endpoints", "Age")
+
+    def default(self, obj: Object) -> None:
+        for subset in obj.get("subsets") or []:
+            for port in subset.get("ports") or []:
+                port.setdefault("protocol", "TCP")
+
+    def validate_spec(self, obj: Object) -> Errors:
+        errors: Errors = []
+        for index, subset in enumerate(obj.get("subsets") or []):
+            where = child("subsets", index)
+            if not subset.get("addresses") and not subset.get("notReadyAddresses"):
+                errors.append(field_errors.required(where, "must specify `addresses` or `notReadyAddresses`"))
+            for name in ("addresses", "notReadyAddresses"):
+                for number, address in enumerate(subset.get(name) or []):
+                    errors += _endpoint_address(address, child(child(where, name), number))
+            ports = subset.get("ports") or []
+            for number, port in enumerate(ports):
+                at = child(child(where, "ports"), number)
+                if len(ports) > 1 and not port.get("name"):
+                    errors.append(field_errors.required(child(at, "name")))
+                elif port.get("name"):
+                    errors += [field_errors.invalid(child(at, "name"), port["name"], text) for text in names.dns1123_label(port["name"])]
+                errors += [field_errors.invalid(child(at, "port"), port.get("port"), text) for text in names.port_number(port.get("port") or 0)]
+                errors += field_checks.one_of(port.get("protocol"), child(at, "protocol"), ("SCTP", "TCP", "UDP"))
+                protocol = port.get("appProtocol")
+                if protocol is not None:
+                    errors += [field_errors.invalid(child(at, "appProtocol"), protocol, text) for text in names.qualified_name(protocol)]
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        addresses: list[str] = []
+        count = 0
+        for subset in obj.get("subsets") or []:
+            ports = subset.get("ports") or []
+            found = subset.get("addresses") or []
+            if not ports:
+                addresses += [str(one.get("ip")) for one in found]
+                count += len(found)
+            for port in ports:
+                addresses += [_join_host_port(str(one.get("ip")), port.get("port")) for one in found]
+                count += len(found)
+        text = ",".join(addresses[:3])
+        if count > 3:
+            text += f" + {count - 3} more..."
+        return [cells.name(obj), text or "<none>", cells.age(obj, now)]
+
+
+def _endpoint_address(address: Object, path: str) -> Errors:
+    errors = endpoint_ip(address.get("ip"), child(path, "ip"))
+    host, node = address.get("hostname"), address.get("nodeName")
+    if host:
+        errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
+    if node is not None:
+        errors += [field_errors.invalid(child(path, "nodeName"), node, text) for text in names.dns1123_subdomain(node)]
+    return errors
+
+
+def endpoint_ip(value: Any, path: str) -> Errors:
+    """An address that traffic may be sent to."""
+    try:
+        address = ipaddress.ip_address(str(value or ""))
+    except ValueError:
+        return [field_errors.invalid(path, value or "", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
+    if address.is_unspecified:
+        return [field_errors.invalid(path, value, "may not be unspecified (0.0.0.0 or ::)")]
+    if address.is_loopback:
+        return [field_errors.invalid(path, value, "may not be in the loopback range (127.0.0.0/8, ::1/128)")]
+    if address.is_link_local:
+        return [field_errors.invalid(path, value, "may not be in the link-local range (169.254.0.0/16, fe80::/10)")]
+    return []
+
+
+def _join_host_port(host: str, port: Any) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -1,0 +1,93 @@
+"""Pure: events. Those that carry an `eventTime` say who reports what."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+Errors = list[FieldError]
+
+_LENGTH_MAX = {"reportingInstance": 128, "action": 128, "reason": 128, "message": 1024}
+
+
+class EventStrategy(Strategy):
+    name_check = staticmethod(names.path_segment)
+    qualified_finalizers = False
+    allow_create_on_update = True
+    selectable = (
+        "involvedObject.kind",
+        "involvedObject.namespace",
+        "involvedObject.name",
+        "involvedObject.uid",
+        "involvedObject.apiVersion",
+        "involvedObject.resourceVersion",
+        "involvedObject.fieldPath",
+        "reason",
+        "reportingComponent",
+        "source",
+        "type",
+    )
+    printer_columns = cells.columns("Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count#*", "Name*")
+
+    def selectable_fields(self, obj: Object) -> dict[str, str]:
+        source = (obj.get("source") or {}).get("component") or obj.get("reportingComponent") or ""
+        return super().selectable_fields(obj) | {"source": str(source)}
+
+    def validate_spec(self, obj: Object) -> Errors:
+        involved, namespace = (obj.get("involvedObject") or {}).get("namespace") or "", meta.namespace(obj)
+        errors: Errors = []
+        is_new = bool(obj.get("eventTime"))
+        # Events of cluster-scoped objects live in the namespace default, newer ones also in kube-system.
+        if not involved:
+            is_right = namespace in (("default", "kube-system") if is_new else ("", "default"))
+        else:
+            is_right = is_new or namespace == involved
+        if not is_right:
+            errors.append(field_errors.invalid("involvedObject.namespace", involved, "does not match event.namespace"))
+        return errors + (_reported(obj) if is_new else [])
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        first = cells.since(obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now)
+        last_time = obj.get("lastTimestamp") or obj.get("deprecatedLastTimestamp")
+        last = cells.since(last_time, now) if last_time else first
+        count = obj.get("count") or obj.get("deprecatedCount") or 1
+        series = obj.get("series")
+        if series:
+            last = cells.since(series.get("lastObservedTime"), now)
+            # The event that began the series is not counted in it.
+            count = int(series.get("count") or 0) + 1
+        regarding = obj.get("involvedObject") or obj.get("regarding") or {}
+        kind = str(regarding.get("kind") or "").lower()
+        target = f"{kind}/{regarding['name']}" if regarding.get("name") else kind
+        source = obj.get("source") or obj.get("deprecatedSource") or {}
+        component = source.get("component") or obj.get("reportingComponent") or obj.get("reportingController") or ""
+        instance = source.get("host") or obj.get("reportingInstance")
+        message = str(obj.get("message") or obj.get("note") or "").strip()
+        return [
+            last,
+            obj.get("type") or "",
+            obj.get("reason") or "",
+            target,
+            regarding.get("fieldPath") or "",
+            f"{component}, {instance}" if instance else component,
+            message,
+            first,
+            count,
+            cells.name(obj),
+        ]
+
+
+def _reported(obj: Object) -> Errors:
+    """By whom, what and why."""
+    controller = obj.get("reportingComponent") or ""
+    errors = [] if controller else [field_errors.required("reportingController")]
+    errors += [field_errors.invalid("reportingController", controller, text) for text in names.qualified_name(controller)]
+    for name, longest in _LENGTH_MAX.items():
+        value = obj.get(name) or ""
+        if not value and name != "message":
+            errors.append(field_errors.required(name))
+        if len(value.encode()) > longest:
+            errors.append(field_errors.invalid(name, "", f"can have at most {longest} characters"))
+    return errors

@@ -1,0 +1,99 @@
+"""Pure: limit ranges: what one pod, container or claim may ask for (upstream's `ValidateLimitRange`)."""
+
+from collections.abc import Callable
+
+from kubette.apimachinery import field_errors, meta, names, quantity
+from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery.quantity import Quantity
+from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+Errors = list[FieldError]
+
+_TYPES = ("Container", "PersistentVolumeClaim", "Pod")
+_AMOUNTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
+# (field that is wrong, the lesser amount, the greater one, their names): where the first is more than the second, upstream says so.
+_ORDER = (
+    ("min", "min", "max", "min value", "max value"),
+    ("defaultRequest", "min", "defaultRequest", "min value", "default request value"),
+    ("defaultRequest", "defaultRequest", "max", "default request value", "max value"),
+    ("defaultRequest", "defaultRequest", "default", "default request value", "default limit value"),
+    ("default", "min", "default", "min value", "default value"),
+    ("default", "default", "max", "default value", "max value"),
+)
+
+
+class LimitRangeStrategy(Strategy):
+    allow_create_on_update = True
+
+    def default(self, obj: Object) -> None:
+        for item in (obj.get("spec") or {}).get("limits") or []:
+            if item.get("type") != "Container":
+                continue
+            default, request = item.setdefault("default", {}), item.setdefault("defaultRequest", {})
+            for source, target in ((item.get("max"), default), (default, request), (item.get("min"), request)):
+                for name, amount in (source or {}).items():
+                    target.setdefault(name, amount)
+            for name in ("default", "defaultRequest"):
+                if not item[name]:
+                    del item[name]
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        if not meta.name(obj) and meta.uid(obj):
+            meta.metadata(obj)["name"] = meta.uid(obj)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        errors: Errors = []
+        seen: set[str] = set()
+        for index, item in enumerate((obj.get("spec") or {}).get("limits") or []):
+            where, kind = child("spec.limits", index), item.get("type") or ""
+            errors += [field_errors.invalid(child(where, "type"), kind, text) for text in _type_problems(kind)]
+            if kind in seen:
+                errors.append(field_errors.duplicate(child(where, "type"), kind))
+            seen.add(kind)
+            errors += _limit(item, kind, where)
+        return errors
+
+
+def _type_problems(kind: str) -> list[str]:
+    problems = names.qualified_name(kind)
+    return problems or ([] if "/" in kind or kind in _TYPES else ["must be a standard limit type or fully qualified"])
+
+
+def _limit(item: Object, kind: str, path: str) -> Errors:
+    errors: Errors = []
+    is_of_pods = kind in ("Pod", "Container")
+    check: Callable[[str, str], Errors] = resource_validation.container_resource if is_of_pods else resource_validation.standard_name
+    amounts: dict[str, dict[str, Quantity]] = {}
+    for field in _AMOUNTS:
+        found, where = item.get(field) or {}, child(path, field)
+        if kind == "Pod" and field in ("default", "defaultRequest"):
+            if found:
+                errors.append(field_errors.forbidden(where, "may not be specified when `type` is 'Pod'"))
+            found = {}
+        amounts[field] = {name: quantity.parse(amount) for name, amount in found.items()}
+        for name in found:
+            errors += check(name, key(where, name))
+    if kind == "PersistentVolumeClaim" and "storage" not in {**amounts["min"], **amounts["max"]}:
+        errors.append(field_errors.required(path, "either minimum or maximum storage value is required, but neither was provided"))
+    for name in dict.fromkeys(name for found in amounts.values() for name in found):
+        errors += _order({field: found[name] for field, found in amounts.items() if name in found}, name, path)
+    return errors
+
+
+def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
+    """Of one resource."""
+    errors: Errors = []
+    for field, less, more, less_text, more_text in _ORDER:
+        if less in amounts and more in amounts and amounts[less] > amounts[more]:
+            text = f"{less_text} {amounts[less]} is greater than {more_text} {amounts[more]}"
+            errors.append(field_errors.invalid(key(child(path, field), name), str(amounts[field]), text))
+    ratio, where = amounts.get("maxLimitRequestRatio"), key(child(path, "maxLimitRequestRatio"), name)
+    if ratio is not None:
+        if ratio < quantity.parse("1"):
+            errors.append(field_errors.invalid(where, str(ratio), f"ratio {ratio} is less than 1"))
+        low, high = amounts.get("min"), amounts.get("max")
+        if low and high is not None and ratio.nanos * low.nanos > high.nanos * 10**9:
+            errors.append(field_errors.invalid(where, str(ratio), f"ratio {ratio} is greater than max/min = {high.nanos / low.nanos:f}"))
+    return errors

@@ -1,0 +1,66 @@
+"""Pure: namespaces, with the finalizers in their spec."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+
+Errors = list[FieldError]
+
+
+class NamespaceStrategy(Strategy):
+    name_check = staticmethod(names.dns1123_label)
+    initial_status = {"phase": "Active"}
+    selectable = ("status.phase",)
+    printer_columns = cells.columns("Name", "Status", "Age")
+
+    def default(self, obj: Object) -> None:
+        if meta.name(obj):
+            self._label(obj)
+        obj.setdefault("spec", {})
+        obj.setdefault("status", {}).setdefault("phase", "Active")
+
+    def _label(self, obj: Object) -> None:
+        meta.metadata(obj).setdefault("labels", {})["kubernetes.io/metadata.name"] = meta.name(obj)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        self._label(obj)
+        finalizers = obj["spec"].setdefault("finalizers", [])
+        if "kubernetes" not in finalizers:
+            finalizers.append("kubernetes")
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        super().prepare_for_update(obj, old, subresource, context)
+        if subresource == "finalize":
+            restore(obj, old, "status")
+            metadata = obj.get("metadata")
+            # Only spec.finalizers is written by this subresource; the rest is as it was.
+            obj["metadata"] = copy(old.get("metadata") or {})
+            obj["metadata"]["resourceVersion"] = (metadata or {}).get("resourceVersion") or meta.resource_version(old)
+        elif not subresource:
+            restore(obj, old, "spec")
+
+    def validate_spec(self, obj: Object) -> Errors:
+        errors: Errors = []
+        for finalizer in (obj.get("spec") or {}).get("finalizers") or []:
+            problems = names.qualified_name(finalizer)
+            errors += [field_errors.invalid("spec.finalizers", finalizer, text) for text in problems]
+            errors += [] if problems else object_meta.unqualified_finalizer(finalizer, "spec.finalizers")
+        return errors
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        phase = (obj.get("status") or {}).get("phase")
+        if meta.is_being_deleted(obj):
+            if phase != "Terminating":
+                return [field_errors.invalid("status.Phase", phase, "may only be 'Terminating' if `deletionTimestamp` is not empty")]
+        elif phase != "Active":
+            return [field_errors.invalid("status.Phase", phase, "may only be 'Active' if `deletionTimestamp` is empty")]
+        return []
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        return [cells.name(obj), cells.status(obj).get("phase") or "", cells.age(obj, now)]

@@ -1,0 +1,136 @@
+"""Pure: nodes: their taints, their ranges of addresses, what their kubelets report."""
+
+import ipaddress
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+Errors = list[FieldError]
+
+
+_NODE_INFO = (
+    "machineID",
+    "systemUUID",
+    "bootID",
+    "kernelVersion",
+    "osImage",
+    "containerRuntimeVersion",
+    "kubeletVersion",
+    "kubeProxyVersion",
+    "operatingSystem",
+    "architecture",
+)
+
+
+class NodeStrategy(Strategy):
+    """Nodes: kubelets create them with a status, so that is kept."""
+
+    selectable = ("spec.unschedulable",)
+    printer_columns = cells.columns(
+        "Name", "Status", "Roles", "Age", "Version", "Internal-IP*", "External-IP*", "OS-Image*", "Kernel-Version*", "Container-Runtime*"
+    )
+
+    def default(self, obj: Object) -> None:
+        status = obj.get("status")
+        if status and status.get("capacity") and not status.get("allocatable"):
+            status["allocatable"] = dict(status["capacity"])
+        for name in ("capacity", "allocatable"):
+            pod_defaults.round_up((status or {}).get(name))
+        spec = obj.setdefault("spec", {})
+        spec.pop("configSource", None)  # no kubelet takes its configuration from the API any more
+        if spec.get("podCIDR") and not spec.get("podCIDRs"):
+            spec["podCIDRs"] = [spec["podCIDR"]]
+        elif spec.get("podCIDRs"):
+            spec["podCIDR"] = spec["podCIDRs"][0]
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        status = obj.get("status") or {}
+        # Two fields whose parts are always written; a kubelet fills them in.
+        obj["status"] = {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}, "nodeInfo": dict.fromkeys(_NODE_INFO, "")} | status
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        if not (obj.get("spec") or {}).get("externalID"):
+            return []
+        return ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors: Errors = []
+        seen: set[tuple[Any, Any]] = set()
+        for index, taint in enumerate(spec.get("taints") or []):
+            where = child("metadata.taints", index)
+            errors += [
+                field_errors.invalid(child(where, "key"), taint.get("key") or "", text) for text in names.qualified_name(taint.get("key") or "")
+            ]
+            problems = names.label_value(taint.get("value") or "")
+            if problems:
+                errors.append(field_errors.invalid(child(where, "value"), taint.get("value"), ";".join(problems)))
+            errors += field_checks.one_of(taint.get("effect"), child(where, "effect"), ("NoSchedule", "PreferNoSchedule", "NoExecute"))
+            pair = (taint.get("key"), taint.get("effect"))
+            if pair in seen:
+                text = "taints must be unique by key and effect pair"
+                shown = field_errors.Struct(Key=pair[0], Value=taint.get("value") or "", Effect=pair[1], TimeAdded=taint.get("timeAdded"))
+                errors.append(FieldError("Duplicate value", where, shown, text))
+            seen.add(pair)
+        for index, cidr in enumerate(spec.get("podCIDRs") or []):
+            try:
+                ipaddress.ip_network(cidr)
+            except ValueError:
+                errors.append(
+                    field_errors.invalid(child("spec.podCIDRs", index), cidr, "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")
+                )
+        return errors
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        new, former = obj.get("spec") or {}, old.get("spec") or {}
+        errors: Errors = []
+        if former.get("podCIDRs") and new.get("podCIDRs") != former["podCIDRs"]:
+            errors.append(field_errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid'))
+        if new.get("externalID") != former.get("externalID"):
+            errors.append(field_errors.forbidden("spec.externalID", "may not be updated"))
+        if former.get("providerID") and new.get("providerID") != former["providerID"]:
+            errors.append(field_errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
+        return errors
+
+    def selectable_fields(self, obj: Object) -> dict[str, str]:
+        return super().selectable_fields(obj) | {"spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"}
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        status = cells.status(obj)
+        states = [
+            "Ready" if condition.get("status") == "True" else "NotReady"
+            for condition in status.get("conditions") or []
+            if condition.get("type") == "Ready"
+        ] or ["Unknown"]
+        if cells.spec(obj).get("unschedulable"):
+            states.append("SchedulingDisabled")
+        roles = set()
+        for key, value in ((obj.get("metadata") or {}).get("labels") or {}).items():
+            if key.startswith("node-role.kubernetes.io/") and key.removeprefix("node-role.kubernetes.io/"):
+                roles.add(key.removeprefix("node-role.kubernetes.io/"))
+            elif key == "kubernetes.io/role" and value:
+                roles.add(value)
+        info = status.get("nodeInfo") or {}
+        addresses = status.get("addresses") or []
+
+        def address(type: str) -> str:
+            return next((str(one.get("address")) for one in addresses if one.get("type") == type), "<none>")
+
+        return [
+            cells.name(obj),
+            ",".join(states),
+            ",".join(sorted(roles)) or "<none>",
+            cells.age(obj, now),
+            info.get("kubeletVersion") or "",
+            address("InternalIP"),
+            address("ExternalIP"),
+            info.get("osImage") or "<unknown>",
+            info.get("kernelVersion") or "<unknown>",
+            info.get("containerRuntimeVersion") or "<unknown>",
+        ]

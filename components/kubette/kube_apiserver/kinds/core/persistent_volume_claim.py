@@ -1,0 +1,151 @@
+"""Pure: claims for storage, by themselves and as templates (in stateful sets and ephemeral volumes)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
+
+Errors = list[FieldError]
+
+_ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
+
+
+def access_modes(modes: list[str] | None, path: str, missing: str = "at least 1 access mode is required") -> Errors:
+    if not modes:
+        return [field_errors.required(path, missing)]
+    errors = [field_errors.not_supported(path, mode, _ACCESS_MODES) for mode in modes if mode not in _ACCESS_MODES]
+    if "ReadWriteOncePod" in modes and len(modes) > 1:
+        errors.append(field_errors.forbidden(path, "may not use ReadWriteOncePod with other access modes"))
+    return errors
+
+
+def default(claim: Object) -> None:
+    """A claim or a template of one."""
+    default_spec(claim.setdefault("spec", {}))
+    claim.setdefault("status", {}).setdefault("phase", "Pending")
+
+
+def default_spec(spec: Object) -> None:
+    spec.setdefault("volumeMode", "Filesystem")
+    spec.setdefault("resources", {})
+
+
+def claim_spec(spec: Object, path: str) -> Errors:
+    """What is wrong with the spec of a claim or of a template."""
+    errors = access_modes(spec.get("accessModes"), child(path, "accessModes"))
+    errors += object_meta.label_selector(spec.get("selector"), child(path, "selector"))
+    storage, where = ((spec.get("resources") or {}).get("requests") or {}).get("storage"), child(path, "resources[storage]")
+    if storage is None:
+        errors.append(field_errors.required(where))
+    elif quantity.parse(storage).nanos <= 0:
+        errors.append(field_errors.invalid(where, storage, "must be greater than zero"))
+    errors += _class_name(spec.get("storageClassName"), child(path, "storageClassName"))
+    if spec.get("volumeMode") not in (None, "Block", "Filesystem"):
+        errors.append(field_errors.not_supported(child(path, "volumeMode"), spec["volumeMode"], ("Block", "Filesystem")))
+    for name in ("dataSource", "dataSourceRef"):
+        if spec.get(name) is not None:
+            errors += _data_source(spec[name], child(path, name))
+    return errors + _class_name(spec.get("volumeAttributesClassName"), child(path, "volumeAttributesClassName"))
+
+
+def _class_name(name: str | None, path: str) -> Errors:
+    return [field_errors.invalid(path, name, text) for text in names.dns1123_subdomain(name)] if name else []
+
+
+def _data_source(source: Object, path: str) -> Errors:
+    errors = [field_errors.required(child(path, name)) for name in ("name", "kind") if not source.get(name)]
+    group, namespace = source.get("apiGroup") or "", source.get("namespace") or ""
+    if not group and source.get("kind") != "PersistentVolumeClaim":
+        text = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
+        errors.append(field_errors.invalid(path, source.get("kind") or "", text))
+    if group:
+        errors += [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]
+    if namespace:
+        errors += [field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)]
+    return errors
+
+
+_OLD_SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
+_CLAIM_TEXT = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
+
+
+def _normalize_sources(spec: Object) -> None:
+    """`dataSource` and `dataSourceRef` are two spellings of one field. The older one only knows claims and snapshots, and forgets all else."""
+    source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
+    if source is not None and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
+        source = spec.pop("dataSource", None) and None
+    if reference is not None and reference.get("namespace"):
+        # Sources in other namespaces are alpha upstream, and off.
+        spec.pop("dataSourceRef")
+    elif reference is not None and source is None:
+        spec["dataSource"] = dict(reference)
+    elif source is not None and reference is None:
+        spec["dataSourceRef"] = dict(source)
+
+
+def _requested(claim: Object) -> quantity.Quantity:
+    return quantity.parse((((claim.get("spec") or {}).get("resources") or {}).get("requests") or {}).get("storage") or "0")
+
+
+def _capacity(claim: Object) -> str:
+    return str(((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0")
+
+
+class PersistentVolumeClaimStrategy(Strategy):
+    initial_status = {"phase": "Pending"}
+    printer_columns = cells.columns(
+        "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "VolumeMode*"
+    )
+
+    def default(self, obj: Object) -> None:
+        default(obj)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        _normalize_sources(obj["spec"])
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        super().prepare_for_update(obj, old, subresource, context)
+        if not subresource:
+            _normalize_sources(obj.setdefault("spec", {}))
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return claim_spec(obj.get("spec") or {}, "spec")
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        new, former = copy(obj.get("spec") or {}), copy(old.get("spec") or {})
+        if (old.get("status") or {}).get("phase") == "Bound":
+            # The volume may be resized, and changed in what its driver calls a class.
+            for spec in (new, former):
+                (spec.get("resources") or {}).pop("requests", None)
+                spec.pop("volumeAttributesClassName", None)
+        # What the binder sets may change once; so may an absent class be filled in.
+        if not former.get("volumeName"):
+            restore(new, former, "volumeName")
+        if former.get("storageClassName") is None:
+            restore(new, former, "storageClassName")
+        errors = [] if new == former else [field_errors.forbidden("spec", _CLAIM_TEXT + field_errors.difference(former, new))]
+        before, after = _requested(old), _requested(obj)
+        if after < before and after <= quantity.parse(_capacity(old)):
+            # A growth that failed may be taken back, as far as the volume has not grown.
+            errors.append(field_errors.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity"))
+        return errors + immutable((obj.get("spec") or {}).get("volumeMode"), (old.get("spec") or {}).get("volumeMode"), "volumeMode")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        bound = bool(spec.get("volumeName"))
+        return [
+            cells.name(obj),
+            cells.volume_phase(obj),
+            spec.get("volumeName") or "",
+            ((status.get("capacity") or {}).get("storage") or "0") if bound else "",
+            cells.access_modes(status.get("accessModes")) if bound else "",
+            cells.storage_class_name(obj),
+            spec.get("volumeAttributesClassName") or "<unset>",
+            cells.age(obj, now),
+            spec.get("volumeMode") or "<unset>",
+        ]

@@ -1,0 +1,37 @@
+"""Pure: pod templates that stand by themselves."""
+
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+
+class PodTemplateStrategy(Strategy):
+    """The core group's PodTemplate objects."""
+
+    has_generation = True
+    printer_columns = cells.columns("Name", "Containers", "Images", "Pod Labels")
+
+    def generation_changes(self, obj: Object, old: Object) -> bool:
+        return bool(obj.get("template") != old.get("template"))
+
+    def default(self, obj: Object) -> None:
+        pod_defaults.default_pod_spec(obj.setdefault("template", {}).setdefault("spec", {}))
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        feature_fields.drop_disabled(obj["template"]["spec"], None, context.features)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        template = obj.get("template") or {}
+        return pod_warnings.template_warnings(template.get("spec") or {}, "template.spec", meta.annotations(template))
+
+    def validate_spec(self, obj: Object) -> list[FieldError]:
+        return pod_validation.pod_template(obj.get("template") or {}, "template")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        template = obj.get("template") or {}
+        return [cells.name(obj), *cells.containers(template), cells.labels((template.get("metadata") or {}).get("labels"))]

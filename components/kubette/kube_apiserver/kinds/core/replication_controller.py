@@ -1,0 +1,55 @@
+"""Pure: replication controllers, which replica sets come from."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.apps.replica_set import ReplicaSetStrategy
+from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
+from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Object
+
+Errors = list[FieldError]
+
+
+class ReplicationControllerStrategy(ReplicaSetStrategy):
+    """Its selector is a map, and its template may be missing."""
+
+    status_keeps_labels = False
+    printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
+
+    def default(self, obj: Object) -> None:
+        spec = workload.spec_of(obj)
+        if spec.get("template") is not None:
+            pod_defaults.default_pod_spec(spec["template"].setdefault("spec", {}))
+        labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
+        if labels:
+            if not spec.get("selector"):
+                spec["selector"] = dict(labels)
+            if not meta.labels(obj):
+                meta.metadata(obj)["labels"] = dict(labels)
+        spec.setdefault("replicas", 1)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors = not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
+        if not spec.get("selector"):
+            errors.append(field_errors.required("spec.selector"))
+        errors += not_negative(spec.get("replicas"), "spec.replicas")
+        template = spec.get("template")
+        if template is None:
+            return [*errors, field_errors.required("spec.template")]
+        errors += workload.unmatched(template, {"matchLabels": spec.get("selector") or {}}, "spec.template")
+        errors += pod_validation.pod_template(template, "spec.template")
+        return errors + workload.runs_for_ever(template, "spec.template", "ReplicationController")
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return []
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec, status = cells.spec(obj), cells.status(obj)
+        template = spec.get("template") or {}
+        counts = [spec.get("replicas") or 0, status.get("replicas") or 0, status.get("readyReplicas") or 0]
+        return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(template), cells.labels(spec.get("selector"))]

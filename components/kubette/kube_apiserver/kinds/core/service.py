@@ -1,0 +1,153 @@
+"""Pure: services (upstream's `pkg/registry/core/service`). Addresses and node ports are allocated by the caller, between preparation and validation."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core import service_validation
+from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+Errors = list[FieldError]
+
+_CLIENT_IP_TIMEOUT_S = 10800
+
+
+class ServiceStrategy(Strategy):
+    name_check = staticmethod(names.dns1035_label)
+    initial_status = {"loadBalancer": {}}
+    allow_create_on_update = True
+    selectable = ("spec.clusterIP", "spec.type")
+    printer_columns = cells.columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
+
+    def default(self, obj: Object) -> None:
+        spec = obj.setdefault("spec", {})
+        if not spec.get("sessionAffinity"):
+            spec["sessionAffinity"] = "None"
+        if spec["sessionAffinity"] == "None":
+            spec.pop("sessionAffinityConfig", None)
+        elif spec["sessionAffinity"] == "ClientIP":
+            config = spec.setdefault("sessionAffinityConfig", {}).setdefault("clientIP", {})
+            config.setdefault("timeoutSeconds", _CLIENT_IP_TIMEOUT_S)
+        if not spec.get("type"):
+            spec["type"] = "ClusterIP"
+        for port in spec.get("ports") or []:
+            if not port.get("protocol"):
+                port["protocol"] = "TCP"
+            if port.get("targetPort") in (None, 0, ""):
+                port["targetPort"] = port.get("port")
+        if spec["type"] in ("NodePort", "LoadBalancer") and not spec.get("externalTrafficPolicy"):
+            spec["externalTrafficPolicy"] = "Cluster"
+        if spec["type"] != "ExternalName" and spec.get("internalTrafficPolicy") is None:
+            spec["internalTrafficPolicy"] = "Cluster"
+        if spec["type"] == "LoadBalancer":
+            spec.setdefault("allocateLoadBalancerNodePorts", True)
+            ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress")
+            for one in ingress or []:
+                if one.get("ip"):
+                    one.setdefault("ipMode", "VIP")
+        if spec.get("clusterIP") and not spec.get("clusterIPs"):
+            spec["clusterIPs"] = [spec["clusterIP"]]
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        _default_families(obj["spec"])
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        super().prepare_for_update(obj, old, subresource, context)
+        if subresource:
+            return
+        _keep_allocated(obj.setdefault("spec", {}), old.get("spec") or {})
+        _default_families(obj["spec"])
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return service_validation.service(obj)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        return service_validation.warnings(obj)
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        new, former = obj.get("spec") or {}, old.get("spec") or {}
+        errors: Errors = []
+        if "ExternalName" not in (new.get("type"), former.get("type")) and former.get("clusterIP"):
+            if new.get("clusterIP") != former["clusterIP"] and (new.get("clusterIP") == "None" or field_checks.is_ip(new.get("clusterIP"))):
+                errors.append(field_errors.invalid("spec.clusterIPs[0]", new.get("clusterIPs") or [], "may not change once set"))
+        if former.get("type") == new.get("type") == "LoadBalancer" and new.get("loadBalancerClass") != former.get("loadBalancerClass"):
+            errors.append(field_errors.invalid("spec.loadBalancerClass", new.get("loadBalancerClass"), "may not change once set"))
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec = cells.spec(obj)
+        ports = []
+        for port in spec.get("ports") or []:
+            node_port = f":{port['nodePort']}" if port.get("nodePort") else ""
+            ports.append(f"{port.get('port')}{node_port}/{port.get('protocol')}")
+        cluster_ips = spec.get("clusterIPs") or []
+        address = cluster_ips[0] if cluster_ips else spec.get("clusterIP") or "<none>"
+        first = [cells.name(obj), spec.get("type"), address, _external_ip(obj), ",".join(ports) or "<none>", cells.age(obj, now)]
+        return [*first, cells.labels(spec.get("selector"))]
+
+
+def _default_families(spec: Object) -> None:
+    """A single-stack cluster: the family of the given address, else IPv4."""
+    if spec.get("type") == "ExternalName":
+        return
+    if not spec.get("ipFamilies"):
+        address = spec.get("clusterIP") or ""
+        spec["ipFamilies"] = ["IPv6" if ":" in address else "IPv4"]
+    if spec.get("ipFamilyPolicy") is None:
+        spec["ipFamilyPolicy"] = "RequireDualStack" if len(spec["ipFamilies"]) == 2 else "SingleStack"
+
+
+def _keep_allocated(spec: Object, old: Object) -> None:
+    """An update that does not mention what was allocated keeps it (`patchAllocatedValues`); a change of type drops what no longer fits."""
+    needs_ip = spec.get("type") != "ExternalName"
+    if needs_ip and old.get("type") != "ExternalName":
+        if old.get("clusterIP"):
+            spec["clusterIP"] = spec.get("clusterIP") or old["clusterIP"]
+            if not spec.get("clusterIPs") or spec["clusterIPs"] == old.get("clusterIPs"):
+                spec["clusterIPs"] = [spec["clusterIP"]]
+        for name in ("ipFamilies", "ipFamilyPolicy"):
+            if not spec.get(name) and old.get(name):
+                spec[name] = old[name]
+    if not needs_ip:
+        for name in ("clusterIP", "clusterIPs"):
+            if spec.get(name) == old.get(name):
+                spec.pop(name, None)
+        for name in ("ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"):
+            spec.pop(name, None)
+    used = {(port.get("protocol"), port.get("port")): port.get("nodePort") for port in old.get("ports") or []}
+    taken = {port.get("nodePort") for port in spec.get("ports") or [] if port.get("nodePort")}
+    for port in spec.get("ports") or []:
+        former = used.get((port.get("protocol"), port.get("port")))
+        if spec.get("type") in NEEDS_NODE_PORT:
+            if not port.get("nodePort") and old.get("type") in NEEDS_NODE_PORT and former and former not in taken:
+                port["nodePort"] = former
+        elif old.get("type") in NEEDS_NODE_PORT and port.get("nodePort") in used.values():
+            port.pop("nodePort", None)
+    if spec.get("type") not in NEEDS_NODE_PORT and old.get("type") in NEEDS_NODE_PORT:
+        for name in ("externalTrafficPolicy", "healthCheckNodePort", "allocateLoadBalancerNodePorts"):
+            if spec.get(name) == old.get(name):
+                spec.pop(name, None)
+    elif spec.get("type") != "LoadBalancer" and old.get("type") == "LoadBalancer":
+        for name in ("allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass"):
+            if spec.get(name) == old.get(name):
+                spec.pop(name, None)
+    elif spec.get("type") == old.get("type") == "LoadBalancer" and not spec.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
+        if spec.get("externalTrafficPolicy") == "Local":
+            spec["healthCheckNodePort"] = old["healthCheckNodePort"]
+
+
+def _external_ip(obj: Object) -> str:
+    external = cells.spec(obj).get("externalIPs") or []
+    match cells.spec(obj).get("type"):
+        case "ClusterIP" | "NodePort":
+            return ",".join(external) or "<none>"
+        case "LoadBalancer":
+            addresses = cells.load_balancer(obj)
+            return ",".join([*([addresses] if addresses else []), *external]) or "<pending>"
+        case "ExternalName":
+            return str(cells.spec(obj).get("externalName") or "")
+    return "<unknown>"

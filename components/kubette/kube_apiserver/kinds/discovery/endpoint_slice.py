@@ -1,0 +1,122 @@
+"""Pure: endpoint slices: the addresses behind a service."""
+
+import ipaddress
+from collections.abc import Callable
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core.endpoints import endpoint_ip
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+
+Errors = list[FieldError]
+_ENDPOINTS_MAX = 1000
+_ADDRESSES_MAX = 100
+_HINTS_MAX = 8
+
+
+class EndpointSliceStrategy(Strategy):
+    printer_columns = cells.columns("Name", "AddressType", "Ports", "Endpoints", "Age")
+
+    def default(self, obj: Object) -> None:
+        for port in obj.get("ports") or []:
+            if port.get("name") is None:
+                port["name"] = ""
+            port.setdefault("protocol", "TCP")
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        meta.metadata(obj)["generation"] = 1
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        same = all(obj.get(name) == old.get(name) for name in ("endpoints", "ports", "addressType"))
+        same = same and all((obj.get("metadata") or {}).get(name) == (old.get("metadata") or {}).get(name) for name in ("labels", "annotations"))
+        meta.metadata(obj)["generation"] = meta.generation(old) + (not same)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
+
+    def validate_spec(self, obj: Object) -> Errors:
+        errors: Errors = []
+        family = obj.get("addressType")
+        errors += field_checks.one_of(family, "addressType", ("FQDN", "IPv4", "IPv6"))
+        endpoints, ports = obj.get("endpoints") or [], obj.get("ports") or []
+        if len(endpoints) > _ENDPOINTS_MAX:
+            errors.append(field_errors.too_many("endpoints", len(endpoints), _ENDPOINTS_MAX))
+        for index, endpoint in enumerate(endpoints):
+            errors += _endpoint(endpoint, family, child("endpoints", index))
+        seen: set[Any] = set()
+        for index, port in enumerate(ports):
+            where = child("ports", index)
+            name = port.get("name") or ""
+            if name:
+                errors += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
+            if name in seen:
+                errors.append(field_errors.duplicate(child(where, "name"), name))
+            seen.add(name)
+            if port.get("protocol") not in field_checks.PROTOCOLS:
+                errors.append(field_errors.not_supported(child(where, "protocol"), port.get("protocol"), field_checks.PROTOCOLS))
+            if port.get("appProtocol") is not None:
+                texts = names.qualified_name(port["appProtocol"])
+                errors += [field_errors.invalid(child(where, "appProtocol"), port["appProtocol"], text) for text in texts]
+        return errors
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable(obj.get("addressType"), old.get("addressType"), "addressType")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        ports = [
+            "*" if port.get("port") is None and not port.get("name") else str(port.get("port") or port.get("name")) for port in obj.get("ports") or []
+        ]
+        addresses = [address for endpoint in obj.get("endpoints") or [] for address in endpoint.get("addresses") or []]
+        return [
+            cells.name(obj),
+            obj.get("addressType") or "",
+            cells.limited(ports, 3) or "<unset>",
+            cells.limited(addresses, 3) or "<unset>",
+            cells.age(obj, now),
+        ]
+
+
+def _endpoint(endpoint: Object, family: Any, path: str) -> Errors:
+    where, addresses = child(path, "addresses"), endpoint.get("addresses") or []
+    errors: Errors = []
+    if not addresses:
+        errors.append(field_errors.required(where, "must contain at least 1 address"))
+    elif len(addresses) > _ADDRESSES_MAX:
+        errors.append(field_errors.too_many(where, len(addresses), _ADDRESSES_MAX))
+    for index, address in enumerate(addresses):
+        if family == "FQDN":
+            errors += [field_errors.invalid(child(where, index), address, text) for text in names.dns1123_subdomain(address)]
+        elif family in ("IPv4", "IPv6"):
+            errors += _ip_of_family(address, family, where, index)
+    node, host, hints = endpoint.get("nodeName"), endpoint.get("hostname"), endpoint.get("hints") or {}
+    if node is not None:
+        errors += [field_errors.invalid(child(path, "nodeName"), node, text) for text in names.dns1123_subdomain(node)]
+    if host is not None:
+        errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
+    for field, check in (("forZones", names.label_value), ("forNodes", names.dns1123_subdomain)):
+        errors += _hints([one.get("name") or "" for one in hints.get(field) or []], check, child(child(path, "hints"), field))
+    return errors
+
+
+def _hints(found: list[str], check: Callable[[str], list[str]], path: str) -> Errors:
+    errors: Errors = [field_errors.too_many(path, len(found), _HINTS_MAX)] if len(found) > _HINTS_MAX else []
+    for index, name in enumerate(found):
+        where = child(child(path, index), "name")
+        if name in found[:index]:
+            errors.append(field_errors.duplicate(where, name))
+        errors += [field_errors.invalid(where, name, text) for text in check(name)]
+    return errors
+
+
+def _ip_of_family(address: str, family: str, path: str, index: int) -> Errors:
+    where = child(path, index)
+    try:
+        version = ipaddress.ip_address(address).version
+    except ValueError:
+        return [field_errors.invalid(where, address, "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
+    if f"IPv{version}" != family:
+        return [field_errors.invalid(path, address, f"must be an {family} address")]
+    return endpoint_ip(address, where)

@@ -1,0 +1,30 @@
+"""Pure: finds the file of a built-in kind by its name, so that no list of them has to be kept.
+
+`CSIDriver` of `storage.k8s.io` is the class `CSIDriverStrategy` in `storage/csi_driver.py`.
+"""
+
+import importlib
+import re
+
+from kubette.api.kinds import Kind
+from kubette.kube_apiserver.kinds.strategy import Strategy
+
+_BETWEEN_WORDS = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
+
+
+def strategy_for(kind: Kind, served: Kind | None = None) -> Strategy:
+    """The strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
+
+    `served` is the kind of the request, where it is another: one group may ask more of the same objects.
+    """
+    named = served or kind
+    folder = f"{__package__}.{named.group.partition('.')[0] or 'core'}"
+    file = f"{folder}.{_BETWEEN_WORDS.sub('_', named.kind).lower()}"
+    try:
+        module = importlib.import_module(file)
+    except ModuleNotFoundError as error:
+        if error.name not in (folder, file):
+            raise
+        return Strategy(kind)
+    found: type[Strategy] = getattr(module, f"{named.kind}Strategy")
+    return found(kind)

@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group networking.k8s.io."""

@@ -1,0 +1,58 @@
+"""Pure: ingress classes: which controller serves an ingress."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+
+Errors = list[FieldError]
+_CONTROLLER_LENGTH_MAX = 250
+
+
+class IngressClassStrategy(Strategy):
+    has_generation = True
+    printer_columns = cells.columns("Name", "Controller", "Parameters", "Age")
+
+    def default(self, obj: Object) -> None:
+        parameters = (obj.get("spec") or {}).get("parameters")
+        if parameters is not None:
+            parameters.setdefault("scope", "Cluster")
+
+    def validate_spec(self, obj: Object) -> Errors:
+        controller, parameters = (obj.get("spec") or {}).get("controller") or "", (obj.get("spec") or {}).get("parameters")
+        errors: Errors = []
+        if len(controller) > _CONTROLLER_LENGTH_MAX:
+            errors.append(field_errors.too_long("spec.controller", _CONTROLLER_LENGTH_MAX))
+        errors += field_checks.domain_prefixed_path(controller, "spec.controller")
+        return errors + (_class_parameters(parameters, "spec.parameters") if parameters is not None else [])
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable((obj.get("spec") or {}).get("controller"), (old.get("spec") or {}).get("controller"), "spec.controller")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec = cells.spec(obj)
+        reference = spec.get("parameters")
+        shown = "<none>"
+        if reference:
+            group = f".{reference['apiGroup']}" if reference.get("apiGroup") else ""
+            shown = f"{reference.get('kind')}{group}/{reference.get('name')}"
+        return [cells.name(obj), spec.get("controller") or "", shown, cells.age(obj, now)]
+
+
+def _class_parameters(reference: Object, path: str) -> Errors:
+    group, scope, namespace = reference.get("apiGroup"), reference.get("scope"), reference.get("namespace")
+    errors = [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)] if group is not None else []
+    for name in ("kind", "name"):
+        value = reference.get(name) or ""
+        errors += [field_errors.invalid(child(path, name), value, text) for text in names.path_segment(value)]
+        errors += [] if value else [field_errors.required(child(path, name))]
+    if scope not in ("Cluster", "Namespace"):
+        errors.append(field_errors.not_supported(child(path, "scope"), scope, ("Cluster", "Namespace")))
+    elif scope == "Cluster" and namespace is not None:
+        errors.append(field_errors.forbidden(child(path, "namespace"), "`parameters.scope` is set to 'Cluster'"))
+    elif scope == "Namespace" and not namespace:
+        errors.append(field_errors.required(child(path, "namespace"), "`parameters.scope` is set to 'Namespace'"))
+    return errors

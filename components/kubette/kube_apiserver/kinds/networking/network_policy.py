@@ -1,0 +1,95 @@
+"""Pure: network policies: who may talk to which pods."""
+
+import ipaddress
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+Errors = list[FieldError]
+
+
+class NetworkPolicyStrategy(Strategy):
+    has_generation = True
+    printer_columns = cells.columns("Name", "Pod-Selector", "Age")
+
+    def default(self, obj: Object) -> None:
+        spec = obj.setdefault("spec", {})
+        spec.setdefault("podSelector", {})
+        for direction in ("ingress", "egress"):
+            for rule in spec.get(direction) or []:
+                for port in rule.get("ports") or []:
+                    port.setdefault("protocol", "TCP")
+        if not spec.get("policyTypes"):
+            spec["policyTypes"] = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec = obj.get("spec") or {}
+        errors = object_meta.label_selector(spec.get("podSelector"), "spec.podSelector")
+        for direction, peers in (("ingress", "from"), ("egress", "to")):
+            for index, rule in enumerate(spec.get(direction) or []):
+                where = child(child("spec", direction), index)
+                for number, port in enumerate(rule.get("ports") or []):
+                    errors += _policy_port(port, child(child(where, "ports"), number))
+                for number, peer in enumerate(rule.get(peers) or []):
+                    errors += _policy_peer(peer, child(child(where, peers), number))
+        for index, kind in enumerate(spec.get("policyTypes") or []):
+            if kind not in ("Egress", "Ingress"):
+                errors.append(field_errors.not_supported(child("spec.policyTypes", index), kind, ("Egress", "Ingress")))
+        return errors
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        return [cells.name(obj), cells.selector(cells.spec(obj).get("podSelector") or {}), cells.age(obj, now)]
+
+
+def _policy_port(port: Object, path: str) -> Errors:
+    errors: Errors = []
+    number, end, where = port.get("port"), port.get("endPort"), child(path, "endPort")
+    if port.get("protocol") not in field_checks.PROTOCOLS:
+        errors.append(field_errors.not_supported(child(path, "protocol"), port.get("protocol"), field_checks.PROTOCOLS))
+    if end is not None:
+        if number is None:
+            errors.append(field_errors.invalid(where, end, "may not be specified when `port` is not specified"))
+        elif isinstance(number, str):
+            errors.append(field_errors.invalid(where, end, "may not be specified when `port` is non-numeric"))
+        else:
+            if end < number:
+                errors.append(field_errors.invalid(where, number, "must be greater than or equal to `port`"))
+            errors += [field_errors.invalid(where, end, text) for text in names.port_number(end)]
+    if port.get("port") is not None:
+        errors += field_checks.port_or_name(port["port"], child(path, "port"))
+    return errors
+
+
+def _policy_peer(peer: Object, path: str) -> Errors:
+    errors: Errors = []
+    used = [name for name in ("podSelector", "namespaceSelector", "ipBlock") if peer.get(name) is not None]
+    for name in used:
+        if name == "ipBlock":
+            cidr = peer[name].get("cidr") or ""
+            if not cidr:
+                return [field_errors.required(child(path, "ipBlock.cidr"))]
+            try:
+                network = ipaddress.ip_network(cidr, strict=False)
+            except ValueError:
+                text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+                return [field_errors.invalid(child(path, "ipBlock.cidr"), cidr, text)]
+            for index, excepted in enumerate(peer[name].get("except") or []):
+                try:
+                    inner = ipaddress.ip_network(excepted, strict=False)
+                    inside = inner.version == network.version and inner.subnet_of(network) and inner != network  # type: ignore[arg-type]
+                except ValueError:
+                    inside = False
+                if not inside:
+                    at = child(child(path, "ipBlock.except"), index)
+                    errors.append(field_errors.invalid(at, excepted, "must be a strict subset of `cidr`"))
+        else:
+            errors += object_meta.label_selector(peer[name], child(path, name))
+    if not used:
+        errors.append(field_errors.required(path, "must specify a peer"))
+    elif "ipBlock" in used and len(used) > 1:
+        errors.append(field_errors.forbidden(path, "may not specify both ipBlock and another peer"))
+    return errors

@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group node.k8s.io."""

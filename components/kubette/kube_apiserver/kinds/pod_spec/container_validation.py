@@ -1,0 +1,366 @@
+"""Pure: the containers of a pod, with probes, hooks and ports (upstream's `validateContainers` and its siblings)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
+from kubette.kube_apiserver.kinds.shared import field_checks
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_PROTOCOLS = ("SCTP", "TCP", "UDP")
+_FOR_EPHEMERAL = frozenset(
+    [
+        "name",
+        "image",
+        "command",
+        "args",
+        "workingDir",
+        "envFrom",
+        "env",
+        "targetContainerName",
+        "volumeMounts",
+        "volumeDevices",
+        "terminationMessagePath",
+        "terminationMessagePolicy",
+        "imagePullPolicy",
+        "securityContext",
+        "stdin",
+        "stdinOnce",
+        "tty",
+    ]
+)
+_ALWAYS = "may not be set for init containers without restartPolicy=Always"
+_RESTART_RULES_MAX = 20
+_EXIT_CODES_MAX = 255
+_SIGNALS_OF_WINDOWS = ("SIGKILL", "SIGTERM")
+_SIGNALS = tuple(
+    sorted(
+        [
+            "SIGABRT",
+            "SIGALRM",
+            "SIGBUS",
+            "SIGCHLD",
+            "SIGCLD",
+            "SIGCONT",
+            "SIGFPE",
+            "SIGHUP",
+            "SIGILL",
+            "SIGINT",
+            "SIGIO",
+            "SIGIOT",
+            "SIGKILL",
+            "SIGPIPE",
+            "SIGPOLL",
+            "SIGPROF",
+            "SIGPWR",
+            "SIGQUIT",
+            "SIGSEGV",
+            "SIGSTKFLT",
+            "SIGSTOP",
+            "SIGSYS",
+            "SIGTERM",
+            "SIGTRAP",
+            "SIGTSTP",
+            "SIGTTIN",
+            "SIGTTOU",
+            "SIGURG",
+            "SIGUSR1",
+            "SIGUSR2",
+            "SIGVTALRM",
+            "SIGWINCH",
+            "SIGXCPU",
+            "SIGXFSZ",
+            "SIGRTMIN",
+            "SIGRTMAX",
+        ]
+        + [f"SIGRTMIN+{number}" for number in range(1, 16)]
+        + [f"SIGRTMAX-{number}" for number in range(1, 15)]
+    )
+)
+
+
+def containers(spec: Object, volumes: dict[str, Object], path: str) -> Errors:
+    """All three lists: their names share one namespace."""
+    errors: Errors = []
+    seen: set[str] = set()
+    where, found = child(path, "containers"), spec.get("containers") or []
+    if not found:
+        errors.append(field_errors.required(where))
+    for index, container in enumerate(found):
+        at = child(where, index)
+        errors += _container(container, volumes, at, spec) + _unique(container, seen, at) + _life(container, at, spec)
+        errors += _restart_policy(container, at)
+    errors += _host_ports(found, where)
+    where = child(path, "initContainers")
+    for index, container in enumerate(spec.get("initContainers") or []):
+        at = child(where, index)
+        errors += _container(container, volumes, at, spec) + _restart_policy(container, at) + _unique(container, seen, at)
+        errors += _host_ports([container], where)
+        if container.get("restartPolicy") == "Always":
+            errors += _life(container, at, spec)
+        else:
+            given = [name for name in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe") if container.get(name) is not None]
+            errors += [field_errors.forbidden(child(at, name), _ALWAYS) for name in given]
+    where = child(path, "ephemeralContainers")
+    regular = set(seen)
+    for index, container in enumerate(spec.get("ephemeralContainers") or []):
+        errors += _ephemeral_container(container, volumes, child(where, index), seen, regular, spec)
+    return errors
+
+
+def _unique(container: Object, seen: set[str], path: str) -> Errors:
+    name = container.get("name") or ""
+    if name in seen:
+        return [field_errors.duplicate(child(path, "name"), name)]
+    if name:
+        seen.add(name)
+    return []
+
+
+def _container(container: Object, volumes: dict[str, Object], path: str, spec: Object) -> Errors:
+    """What all containers have."""
+    errors: Errors = []
+    name = container.get("name") or ""
+    if not name:
+        errors.append(field_errors.required(child(path, "name")))
+    else:
+        errors += [field_errors.invalid(child(path, "name"), name, text) for text in names.dns1123_label(name)]
+    if not container.get("image"):
+        errors.append(field_errors.required(child(path, "image")))
+    errors += field_checks.one_of(
+        container.get("terminationMessagePolicy"), child(path, "terminationMessagePolicy"), ("File", "FallbackToLogsOnError")
+    )
+    errors += _ports(container.get("ports") or [], child(path, "ports"))
+    errors += environment_validation.variables(container.get("env") or [], child(path, "env"))
+    errors += environment_validation.sources(container.get("envFrom") or [], child(path, "envFrom"))
+    errors += volume_validation.mounts(container, volumes, path)
+    errors += field_checks.one_of(container.get("imagePullPolicy"), child(path, "imagePullPolicy"), ("Always", "IfNotPresent", "Never"))
+    claims = {one.get("name") for one in spec.get("resourceClaims") or []}
+    errors += resource_validation.of_container(container.get("resources") or {}, claims, child(path, "resources"))
+    errors += _resize_policy(container.get("resizePolicy") or [], spec.get("restartPolicy"), child(path, "resizePolicy"))
+    host_users = spec.get("hostUsers") is not False
+    return errors + security_validation.container_context(
+        container.get("securityContext") or {}, child(path, "securityContext"), host_users=host_users
+    )
+
+
+def untrimmed_images(spec: Object, path: str) -> Errors:
+    """Templates may have them: some wrote one on purpose, to be replaced."""
+    errors: Errors = []
+    for field in ("containers", "initContainers"):
+        for index, container in enumerate(spec.get(field) or []):
+            image = container.get("image") or ""
+            if image != image.strip():
+                where = child(child(child(path, field), index), "image")
+                errors.append(field_errors.invalid(where, image, "must not have leading or trailing whitespace"))
+    return errors
+
+
+# --- restarts and resizes ---------------------------------------------------------------------------------------------
+
+
+def _restart_policy(container: Object, path: str) -> Errors:
+    """A container's own policy, and rules by exit code that go before it."""
+    policy, rules, supported = container.get("restartPolicy"), container.get("restartPolicyRules") or [], ("Always", "Never", "OnFailure")
+    errors: Errors = []
+    if policy is None:
+        if not rules:
+            return []
+        errors.append(field_errors.required(child(path, "restartPolicy"), "must specify restartPolicy when restart rules are used"))
+    elif policy not in supported:
+        errors.append(field_errors.not_supported(child(path, "restartPolicy"), policy, supported))
+    where = child(path, "restartPolicyRules")
+    if len(rules) > _RESTART_RULES_MAX:
+        errors.append(field_errors.too_many(where, len(rules), _RESTART_RULES_MAX))
+    for index, rule in enumerate(rules):
+        at, codes = child(where, index), rule.get("exitCodes")
+        if rule.get("action") != "Restart":
+            errors.append(field_errors.not_supported(child(at, "action"), rule.get("action") or "", ["Restart"]))
+        if codes is None:
+            errors.append(field_errors.required(child(at, "exitCodes"), "must be specified"))
+            continue
+        if codes.get("operator") not in ("In", "NotIn"):
+            errors.append(field_errors.not_supported(child(at, "exitCodes.operator"), codes.get("operator") or "", ("In", "NotIn")))
+        if len(codes.get("values") or []) > _EXIT_CODES_MAX:
+            errors.append(field_errors.too_many(child(at, "exitCodes.values"), len(codes["values"]), _EXIT_CODES_MAX))
+    return errors
+
+
+def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Errors:
+    errors: Errors = []
+    seen: set[Any] = set()
+    for index, policy in enumerate(policies):
+        resource, restart = policy.get("resourceName") or "", policy.get("restartPolicy") or ""
+        if resource in seen:
+            errors.append(field_errors.duplicate(child(path, index), resource))
+        seen.add(resource)
+        errors += field_checks.one_of(resource, path, ("cpu", "memory"))
+        errors += field_checks.one_of(restart, path, ("NotRequired", "RestartContainer"))
+        if restart_policy == "Never" and restart != "NotRequired":
+            errors.append(field_errors.invalid(path, restart, "must be 'NotRequired' when `restartPolicy` is 'Never'"))
+    return errors
+
+
+# --- ephemeral containers ---------------------------------------------------------------------------------------------
+
+
+def _ephemeral_container(container: Object, volumes: dict[str, Object], path: str, seen: set[str], regular: set[str], spec: Object) -> Errors:
+    errors = _container(container, volumes, path, spec) + _unique(container, seen, path)
+    target = container.get("targetContainerName")
+    if target and target not in regular:
+        errors.append(field_errors.not_found(child(path, "targetContainerName"), target))
+    text = "cannot be set for an Ephemeral Container"
+    errors += [field_errors.forbidden(child(path, name), text) for name, value in container.items() if value and name not in _FOR_EPHEMERAL]
+    for index, mount in enumerate(container.get("volumeMounts") or []):
+        where = child(child(path, "volumeMounts"), index)
+        errors += [field_errors.forbidden(child(where, name), text) for name in ("subPath", "subPathExpr") if mount.get(name)]
+    return errors
+
+
+def ephemeral_containers(pod: Object, old: Object) -> Errors:
+    """An update of the ephemeralcontainers subresource: additions only."""
+    spec = pod.get("spec") or {}
+    path = "spec.ephemeralContainers"
+    volumes, _ = volume_validation.volumes(spec.get("volumes") or [], "spec.volumes")
+    errors = [error for error in containers(spec, volumes, "spec") if error.field.startswith(path)]
+    new = {one.get("name"): one for one in spec.get("ephemeralContainers") or []}
+    for container in (old.get("spec") or {}).get("ephemeralContainers") or []:
+        found = new.get(container.get("name"))
+        if found is None:
+            text = f'existing ephemeral containers "{container.get("name")}" may not be removed\n'
+            errors.append(field_errors.forbidden(path, text))
+        elif found != container:
+            text = f'existing ephemeral containers "{container.get("name")}" may not be changed\n'
+            errors.append(field_errors.forbidden(path, text))
+    return errors
+
+
+# --- hooks and probes -------------------------------------------------------------------------------------------------
+
+
+def _life(container: Object, path: str, spec: Object) -> Errors:
+    """Of containers that run as long as the pod."""
+    errors: Errors = []
+    grace, lifecycle = spec.get("terminationGracePeriodSeconds"), container.get("lifecycle") or {}
+    for hook in ("postStart", "preStop"):
+        if lifecycle.get(hook) is not None:
+            errors += _handler(lifecycle[hook], child(path, f"lifecycle.{hook}"), grace)
+    if lifecycle.get("stopSignal") is not None:
+        errors += _stop_signal(lifecycle["stopSignal"], (spec.get("os") or {}).get("name"), child(path, "lifecycle.stopSignal"))
+    for name in ("livenessProbe", "readinessProbe", "startupProbe"):
+        probe, where = container.get(name), child(path, name)
+        if probe is None:
+            continue
+        errors += _probe(probe, where, grace)
+        if name == "readinessProbe":
+            given = probe.get("terminationGracePeriodSeconds")
+            if given is not None:
+                errors.append(field_errors.invalid(child(where, "terminationGracePeriodSeconds"), given, "must not be set for readinessProbes"))
+        elif probe.get("successThreshold", 1) != 1:
+            errors.append(field_errors.invalid(child(where, "successThreshold"), probe["successThreshold"], "must be 1"))
+    return errors
+
+
+def _stop_signal(signal: str, system: str | None, path: str) -> Errors:
+    if system is None:
+        return [field_errors.forbidden(path, "may not be set for containers with empty `spec.os.name`")]
+    supported = _SIGNALS_OF_WINDOWS if system == "windows" else _SIGNALS
+    return [] if signal in supported else [field_errors.not_supported(path, signal, supported)]
+
+
+def _probe(probe: Object, path: str, grace: Any) -> Errors:
+    errors = _handler(probe, path, grace)
+    for name in ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"):
+        errors += field_checks.not_negative(probe.get(name), child(path, name))
+    own = probe.get("terminationGracePeriodSeconds")
+    if own is not None and own <= 0:
+        errors.append(field_errors.invalid(child(path, "terminationGracePeriodSeconds"), own, "must be greater than 0"))
+    return errors
+
+
+def _handler(handler: Object, path: str, grace: Any) -> Errors:
+    kinds = [name for name in ("exec", "httpGet", "tcpSocket", "grpc", "sleep") if handler.get(name) is not None]
+    if not kinds:
+        return [field_errors.required(path, "must specify a handler type")]
+    errors: Errors = []
+    action, where = handler[kinds[0]], child(path, kinds[0])
+    match kinds[0]:
+        case "exec":
+            if not action.get("command"):
+                errors.append(field_errors.required(child(where, "command")))
+        case "httpGet":
+            if not action.get("path"):
+                errors.append(field_errors.required(child(where, "path")))
+            errors += field_checks.port_or_name(action.get("port"), child(where, "port"))
+            if action.get("scheme") not in ("HTTP", "HTTPS"):
+                errors.append(field_errors.not_supported(child(where, "scheme"), action.get("scheme"), ("HTTP", "HTTPS")))
+            for header in action.get("httpHeaders") or []:
+                problems = names.http_header_name(header.get("name") or "")
+                errors += [field_errors.invalid(child(where, "httpHeaders"), header.get("name") or "", text) for text in problems]
+        case "tcpSocket":
+            errors += field_checks.port_or_name(action.get("port"), child(where, "port"))
+        case "grpc":
+            problems = names.port_number(action.get("port") or 0)
+            errors += [field_errors.invalid(child(where, "port"), action.get("port") or 0, text) for text in problems]
+        case "sleep":
+            seconds = action.get("seconds") or 0
+            if grace is not None and not 0 <= seconds <= grace:
+                text = f"must be non-negative and less than terminationGracePeriodSeconds ({grace})"
+                errors.append(field_errors.invalid(where, seconds, text))
+    return errors + [field_errors.forbidden(child(path, name), "may not specify more than 1 handler type") for name in kinds[1:]]
+
+
+# --- ports ------------------------------------------------------------------------------------------------------------
+
+
+def _ports(ports: list[Object], path: str) -> Errors:
+    errors: Errors = []
+    seen: set[str] = set()
+    for index, port in enumerate(ports):
+        where = child(path, index)
+        name = port.get("name")
+        if name:
+            problems = names.port_name(name)
+            errors += [field_errors.invalid(child(where, "name"), name, text) for text in problems]
+            if not problems and name in seen:
+                errors.append(field_errors.duplicate(child(where, "name"), name))
+            seen.add(name)
+        number = port.get("containerPort") or 0
+        if not number:
+            errors.append(field_errors.required(child(where, "containerPort")))
+        else:
+            errors += [field_errors.invalid(child(where, "containerPort"), number, text) for text in names.port_number(number)]
+        host_port = port.get("hostPort") or 0
+        if host_port:
+            errors += [field_errors.invalid(child(where, "hostPort"), host_port, text) for text in names.port_number(host_port)]
+        errors += field_checks.one_of(port.get("protocol"), child(where, "protocol"), _PROTOCOLS)
+    return errors
+
+
+def ports_on_the_host(spec: Object, path: str) -> Errors:
+    """In the host's network a container's port is the host's."""
+    errors: Errors = []
+    for index, container in enumerate(spec.get("containers") or [] if spec.get("hostNetwork") else []):
+        for number, port in enumerate(container.get("ports") or []):
+            if (port.get("hostPort") or 0) != port.get("containerPort"):
+                where = f"{child(child(path, 'containers'), index)}.ports[{number}].hostPort"
+                text = "must match `containerPort` when `hostNetwork` is true"
+                errors.append(field_errors.invalid(where, port.get("hostPort") or 0, text))
+    return errors
+
+
+def _host_ports(found: list[Object], path: str) -> Errors:
+    errors: Errors = []
+    seen: set[str] = set()
+    for index, container in enumerate(found):
+        for number, port in enumerate(container.get("ports") or []):
+            if not port.get("hostPort"):
+                continue
+            text = f"{port.get('protocol')}/{port.get('hostIP') or ''}/{port['hostPort']}"
+            if text in seen:
+                errors.append(field_errors.duplicate(f"{path}[{index}].ports[{number}].hostPort", text))
+            seen.add(text)
+    return errors

@@ -1,0 +1,181 @@
+"""Pure: what a valid pod spec is (upstream's `ValidatePodSpec`)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import (
+    app_armor,
+    container_validation,
+    resource_validation,
+    scheduling_validation,
+    security_validation,
+    volume_validation,
+)
+from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+DNS_NAMESERVERS_MAX = 3
+DNS_SEARCHES_MAX = 32
+DNS_SEARCHES_LENGTH_MAX = 2048
+
+
+def pod_template(template: Object, path: str) -> Errors:
+    """Metadata and spec of a template."""
+    metadata = template.get("metadata") or {}
+    errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
+    errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
+    if (template.get("spec") or {}).get("ephemeralContainers"):
+        errors.append(field_errors.forbidden(child(path, "spec.ephemeralContainers"), "ephemeral containers not allowed in pod template"))
+    errors += pod_spec(template.get("spec") or {}, child(path, "spec"))
+    return errors + app_armor.validate(metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec"))
+
+
+def pod_spec(spec: Object, path: str) -> Errors:
+    errors: Errors = []
+    volumes, volume_errors = volume_validation.volumes(spec.get("volumes") or [], child(path, "volumes"))
+    errors += volume_errors
+    errors += _resource_claims(spec.get("resourceClaims") or [], child(path, "resourceClaims"))
+    errors += container_validation.containers(spec, volumes, path)
+    errors += resource_validation.of_pod(spec, child(path, "resources"))
+    errors += container_validation.ports_on_the_host(spec, path)
+    errors += field_checks.one_of(spec.get("restartPolicy"), child(path, "restartPolicy"), ("Always", "OnFailure", "Never"))
+    errors += field_checks.one_of(spec.get("dnsPolicy"), child(path, "dnsPolicy"), ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"))
+    errors += object_meta.labels(spec.get("nodeSelector"), child(path, "nodeSelector"))
+    errors += security_validation.pod_context(spec, path)
+    errors += _pull_secrets(spec.get("imagePullSecrets") or [], child(path, "imagePullSecrets"))
+    errors += scheduling_validation.affinity(spec.get("affinity") or {}, child(path, "affinity"))
+    errors += _dns_config(spec, path)
+    for index, gate in enumerate(spec.get("readinessGates") or []):
+        where = child(child(child(path, "readinessGates"), index), "conditionType")
+        errors += [
+            field_errors.invalid(where, gate.get("conditionType") or "", text) for text in names.qualified_name(gate.get("conditionType") or "")
+        ]
+    for index, gate in enumerate(spec.get("schedulingGates") or []):
+        where = child(child(path, "schedulingGates"), index)
+        errors += [field_errors.invalid(where, gate.get("name") or "", text) for text in names.qualified_name(gate.get("name") or "")]
+        if gate in spec["schedulingGates"][:index]:
+            errors.append(field_errors.duplicate(where, gate.get("name")))
+    errors += scheduling_validation.topology_spread(spec.get("topologySpreadConstraints") or [], child(path, "topologySpreadConstraints"))
+    errors += _names(spec, path)
+    errors += scheduling_validation.tolerations(spec.get("tolerations") or [], child(path, "tolerations"))
+    for index, alias in enumerate(spec.get("hostAliases") or []):
+        where = child(child(path, "hostAliases"), index)
+        if not field_checks.is_ip(alias.get("ip")):
+            errors.append(field_errors.invalid(child(where, "ip"), alias.get("ip") or "", field_checks.NOT_AN_IP))
+        for number, hostname in enumerate(alias.get("hostnames") or []):
+            at = child(child(where, "hostnames"), number)
+            errors += [field_errors.invalid(at, hostname, text) for text in names.dns1123_subdomain(hostname)]
+    deadline = spec.get("activeDeadlineSeconds")
+    if deadline is not None and not 1 <= deadline <= field_checks.INT32_MAX:
+        errors.append(field_errors.invalid(child(path, "activeDeadlineSeconds"), deadline, names.between(1, field_checks.INT32_MAX)))
+    # A negative terminationGracePeriodSeconds is accepted for old clients' sake, with a warning.
+    return errors + _host_users(spec, path) + _system(spec, path)
+
+
+def _resource_claims(claims: list[Object], path: str) -> Errors:
+    errors: Errors = []
+    sources = ("resourceClaimName", "resourceClaimTemplateName")
+    for index, claim in enumerate(claims):
+        where, name = child(path, index), claim.get("name") or ""
+        if not name:
+            errors.append(field_errors.required(child(where, "name")))
+        elif name in [one.get("name") for one in claims[:index]]:
+            errors.append(field_errors.duplicate(child(where, "name"), name))
+        else:
+            errors += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
+        given = [source for source in sources if claim.get(source) is not None]
+        if len(given) != 1:
+            text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
+            text = text if given else "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
+            # Printed with the names of Go's fields.
+            shown = field_errors.Struct(Name=name, ResourceClaimName=claim.get(sources[0]), ResourceClaimTemplateName=claim.get(sources[1]))
+            errors.append(field_errors.invalid(where, shown, text))
+        errors += [field_errors.invalid(child(where, one), claim[one], text) for one in given for text in names.dns1123_subdomain(claim[one])]
+    return errors
+
+
+def _host_users(spec: Object, path: str) -> Errors:
+    """Users of its own are no use to a pod in namespaces of the host."""
+    if spec.get("hostUsers") is not False:
+        return []
+    text = "when `hostUsers` is false"
+    fields = (("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC"))
+    return [field_errors.forbidden(child(path, shown), text) for name, shown in fields if spec.get(name)]
+
+
+def _system(spec: Object, path: str) -> Errors:
+    if spec.get("os") is None:
+        return []
+    name = spec["os"].get("name") or ""
+    if not name:
+        return [field_errors.required(child(path, "os.name"))]
+    if name not in ("linux", "windows"):
+        return [field_errors.not_supported(child(path, "os"), name, ("linux", "windows"))]
+    if name == "linux" and (spec.get("securityContext") or {}).get("windowsOptions") is not None:
+        return [field_errors.forbidden(child(path, "securityContext.windowsOptions"), "windows options cannot be set for a linux pod")]
+    return []
+
+
+def _names(spec: Object, path: str) -> Errors:
+    errors: Errors = []
+    checks = (
+        ("serviceAccountName", names.dns1123_subdomain),
+        ("nodeName", names.dns1123_subdomain),
+        ("priorityClassName", names.dns1123_subdomain),
+        ("hostname", names.dns1123_label),
+        ("subdomain", names.dns1123_label),
+    )
+    for name, check in checks:
+        if spec.get(name):
+            errors += [field_errors.invalid(child(path, name), spec[name], text) for text in check(spec[name])]
+    if spec.get("runtimeClassName") is not None:
+        problems = names.dns1123_subdomain(spec["runtimeClassName"])
+        errors += [field_errors.invalid(child(path, "runtimeClassName"), spec["runtimeClassName"], text) for text in problems]
+    policy = spec.get("preemptionPolicy")
+    if policy is not None:
+        errors += field_checks.one_of(policy, child(path, "preemptionPolicy"), ("Never", "PreemptLowerPriority"))
+    return errors
+
+
+def _pull_secrets(found: list[Object], path: str) -> Errors:
+    return [
+        field_errors.invalid(child(path, index), secret, "only name may be set")
+        for index, secret in enumerate(found)
+        if set(secret) - {"name"}
+    ]  # fmt: skip
+
+
+def _dns_config(spec: Object, path: str) -> Errors:
+    config, where = spec.get("dnsConfig"), child(path, "dnsConfig")
+    errors: Errors = []
+    if spec.get("dnsPolicy") == "None":
+        if config is None:
+            return [field_errors.required(where, "must provide `dnsConfig` when `dnsPolicy` is None")]
+        if not config.get("nameservers"):
+            return [field_errors.required(child(where, "nameservers"), "must provide at least one DNS nameserver when `dnsPolicy` is None")]
+    if not config:
+        return errors
+    servers, searches = config.get("nameservers") or [], config.get("searches") or []
+    if len(servers) > DNS_NAMESERVERS_MAX:
+        text = f"must not have more than {DNS_NAMESERVERS_MAX} nameservers"
+        errors.append(field_errors.invalid(child(where, "nameservers"), servers, text))
+    for index, server in enumerate(servers):
+        if not field_checks.is_ip(server):
+            errors.append(field_errors.invalid(child(child(where, "nameservers"), index), server, field_checks.NOT_AN_IP))
+    if len(searches) > DNS_SEARCHES_MAX:
+        text = f"must not have more than {DNS_SEARCHES_MAX} search paths"
+        errors.append(field_errors.invalid(child(where, "searches"), searches, text))
+    if len(" ".join(searches)) > DNS_SEARCHES_LENGTH_MAX:
+        text = f"must not have more than {DNS_SEARCHES_LENGTH_MAX} characters (including spaces) in the search list"
+        errors.append(field_errors.invalid(child(where, "searches"), searches, text))
+    for index, search in enumerate(searches):
+        # Underscores are fine in what is searched.
+        problems = names.dns1123_subdomain(search.removesuffix(".").replace("_", "a")) if search != "." else []
+        errors += [field_errors.invalid(child(child(where, "searches"), index), search.removesuffix("."), text) for text in problems]
+    for index, option in enumerate(config.get("options") or []):
+        if not option.get("name"):
+            errors.append(field_errors.required(child(child(where, "options"), index), "must not be empty"))
+    return errors

@@ -1,0 +1,130 @@
+"""Pure: requests, limits and claims of containers and of whole pods (upstream's `ValidateContainerResourceRequirements`, `validatePodResources`)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.kube_apiserver.kinds.shared import field_checks
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_OF_CONTAINERS = frozenset({"cpu", "memory", "ephemeral-storage"})
+_OF_PODS = frozenset({"cpu", "memory"})
+_HUGE_PAGES = "hugepages-"
+OF_QUOTAS = _OF_CONTAINERS | {
+    *("requests.cpu", "requests.memory", "requests.ephemeral-storage", "limits.cpu", "limits.memory", "limits.ephemeral-storage"),
+    *("pods", "resourcequotas", "services", "replicationcontrollers", "secrets", "configmaps", "persistentvolumeclaims"),
+    *("requests.storage", "services.nodeports", "services.loadbalancers"),
+}
+_STANDARD = OF_QUOTAS | {"storage"}
+
+
+def of_container(resources: Object, claims: set[Any], path: str) -> Errors:
+    return _requirements(resources, path, container_resource) + _claims(resources.get("claims") or [], claims, child(path, "claims"))
+
+
+def of_pod(spec: Object, path: str) -> Errors:
+    """Resources that the containers of a pod share."""
+    resources = spec.get("resources")
+    if resources is None:
+        return []
+    errors: Errors = []
+    if resources.get("claims") is not None:
+        errors.append(field_errors.forbidden(child(path, "claims"), "claims may not be set for Resources at pod-level"))
+        errors += _claims(resources["claims"], {one.get("name") for one in spec.get("resourceClaims") or []}, child(path, "claims"))
+    errors += _requirements(resources, path, _pod_resource)
+    return errors + _consistency(spec, resources, path)
+
+
+def _consistency(spec: Object, resources: Object, path: str) -> Errors:
+    """Containers ask for no more together than the pod does, and none may use more than the pod."""
+    errors: Errors = []
+    requests, limits = resources.get("requests") or {}, resources.get("limits") or {}
+    sums: dict[str, quantity.Quantity] = {}
+    for container in spec.get("containers") or []:
+        for name, amount in ((container.get("resources") or {}).get("requests") or {}).items():
+            sums[name] = sums[name] + quantity.parse(amount) if name in sums else quantity.parse(amount)
+    for name, total in sums.items():
+        if name in requests and total > quantity.parse(requests[name]):
+            text = f"must be greater than or equal to aggregate container requests of {total}"
+            errors.append(field_errors.invalid(key(child(path, "requests"), name), requests[name], text))
+    for index, container in enumerate(spec.get("containers") or []):
+        for name, amount in ((container.get("resources") or {}).get("limits") or {}).items():
+            if name in limits and quantity.parse(amount) > quantity.parse(limits[name]):
+                where = f"{child(child(path, 'containers'), index)}[{name}].limits"
+                errors.append(field_errors.invalid(where, amount, f"must be less than or equal to pod limits of {limits[name]}"))
+    return errors
+
+
+def _requirements(resources: Object, path: str, check: Any) -> Errors:
+    """Known names, nothing negative, requests within limits."""
+    errors: Errors = []
+    limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    for name, amount in limits.items():
+        where = key(child(path, "limits"), name)
+        errors += check(name, where) + field_checks.resource_amount(name, amount, where)
+    for name, amount in requests.items():
+        where, limit = key(child(path, "requests"), name), limits.get(name)
+        errors += check(name, where) + field_checks.resource_amount(name, amount, where)
+        shared = "/" not in name and not name.startswith(_HUGE_PAGES)
+        if limit is None:
+            if not shared:
+                errors.append(field_errors.required(child(path, "limits"), "Limit must be set for non overcommitable resources"))
+        elif not shared and quantity.parse(amount) != quantity.parse(limit):
+            errors.append(field_errors.invalid(child(path, "requests"), amount, f"must be equal to {name} limit of {limit}"))
+        elif quantity.parse(amount) > quantity.parse(limit):
+            errors.append(field_errors.invalid(child(path, "requests"), amount, f"must be less than or equal to {name} limit of {limit}"))
+    return errors
+
+
+def standard_name(name: str, path: str) -> Errors:
+    """A resource of Kubernetes, or somebody's own with his domain before it."""
+    problems = names.qualified_name(name)
+    if problems:
+        return [field_errors.invalid(path, name, text) for text in problems]
+    if "/" not in name and name not in _STANDARD and not name.startswith((_HUGE_PAGES, "requests." + _HUGE_PAGES)):
+        return [field_errors.invalid(path, name, "must be a standard resource type or fully qualified")]
+    return []
+
+
+def container_resource(name: str, path: str) -> Errors:
+    """What a container may ask for."""
+    errors = standard_name(name, path)
+    if "/" not in name:
+        if name not in _OF_CONTAINERS and not name.startswith(_HUGE_PAGES):
+            errors.append(field_errors.invalid(path, name, "must be a standard resource for containers"))
+    elif not errors and (name.startswith("requests.") or _is_native(name)):
+        errors.append(field_errors.invalid(path, name, "doesn't follow extended resource name standard"))
+    return errors
+
+
+def _is_native(name: str) -> bool:
+    return name.partition("/")[0].endswith("kubernetes.io") and not name.startswith("attachable-volumes-")
+
+
+def _pod_resource(name: str, path: str) -> Errors:
+    errors = standard_name(name, path)
+    if not errors and name not in _OF_PODS and not name.startswith(_HUGE_PAGES):
+        errors.append(field_errors.not_supported(path, name, ("cpu", "hugepages-", "memory")))
+    return errors
+
+
+def _claims(found: list[Object], known: set[Any], path: str) -> Errors:
+    errors: Errors = []
+    seen: set[str] = set()
+    for index, claim in enumerate(found):
+        where, name, request = child(path, index), claim.get("name") or "", claim.get("request") or ""
+        if not name:
+            errors.append(field_errors.required(where))
+            continue
+        if request:
+            errors += [field_errors.invalid(child(where, "request"), request, text) for text in names.dns1123_label(request)]
+        pair = f"{name}/{request}" if request else name
+        if pair in seen:
+            errors.append(field_errors.duplicate(where, pair))
+        seen.add(pair)
+        if name not in known:
+            listed = "which is empty" if not known else "which has: " + ", ".join(sorted(str(one) for one in known))
+            errors.append(FieldError("Not found", where, name, f"must be one of the names in pod.spec.resourceClaims {listed}"))
+    return errors

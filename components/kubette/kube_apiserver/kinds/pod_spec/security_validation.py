@@ -1,0 +1,145 @@
+"""Pure: the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`, `ValidateSecurityContext`)."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.shared import field_checks
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
+_LOCAL_PROFILE_LENGTH_MAX = 4095
+_SYSCTL_LENGTH_MAX = 253
+_SYSCTL = r"^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$"
+_GMSA_SPEC_LENGTH_MAX = 64 * 1024
+# Kernel parameters that belong to a namespace; of the host's namespaces a pod may not set them.
+_NET_SYSCTLS = ("net.",)
+_IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
+
+
+def pod_context(spec: Object, path: str) -> Errors:
+    context = spec.get("securityContext") or {}
+    where = child(path, "securityContext")
+    errors: Errors = []
+    for name in ("fsGroup", "runAsUser", "runAsGroup"):
+        if context.get(name) is not None:
+            errors += _identifier(context[name], child(where, name))
+    for index, group in enumerate(context.get("supplementalGroups") or []):
+        errors += _identifier(group, child(child(where, "supplementalGroups"), index))
+    if spec.get("shareProcessNamespace") and spec.get("hostPID"):
+        errors.append(field_errors.invalid(child(where, "shareProcessNamespace"), True, "ShareProcessNamespace and HostPID cannot both be enabled"))
+    errors += _sysctls(context.get("sysctls") or [], spec, child(where, "sysctls"))
+    errors += _word(context, "fsGroupChangePolicy", ("Always", "OnRootMismatch"), where)
+    errors += _seccomp(context.get("seccompProfile"), child(where, "seccompProfile"))
+    errors += _windows(context.get("windowsOptions"), child(where, "windowsOptions"))
+    errors += _app_armor(context.get("appArmorProfile"), child(where, "appArmorProfile"))
+    errors += _word(context, "supplementalGroupsPolicy", ("Merge", "Strict"), where)
+    return errors + _word(context, "seLinuxChangePolicy", ("MountOption", "Recursive"), where)
+
+
+def container_context(context: Object, path: str, *, host_users: bool = True) -> Errors:
+    errors: Errors = []
+    for name in ("runAsUser", "runAsGroup"):
+        if context.get(name) is not None:
+            errors += _identifier(context[name], child(path, name))
+    if context.get("procMount") is not None:
+        errors += _word(context, "procMount", ("Default", "Unmasked"), path)
+        if host_users and context["procMount"] == "Unmasked":
+            errors.append(field_errors.invalid(child(path, "procMount"), "Unmasked", "`hostUsers` must be false to use `Unmasked`"))
+    errors += _seccomp(context.get("seccompProfile"), child(path, "seccompProfile"))
+    if context.get("allowPrivilegeEscalation") is False:
+        if context.get("privileged"):
+            errors.append(field_errors.invalid(path, context, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"))
+        added = (context.get("capabilities") or {}).get("add") or []
+        if "CAP_SYS_ADMIN" in added:
+            text = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
+            errors.append(field_errors.invalid(path, context, text))
+    errors += _windows(context.get("windowsOptions"), child(path, "windowsOptions"))
+    return errors + _app_armor(context.get("appArmorProfile"), child(path, "appArmorProfile"))
+
+
+def _word(context: Object, name: str, supported: tuple[str, ...], path: str) -> Errors:
+    value = context.get(name)
+    return [] if value is None or value in supported else [field_errors.not_supported(child(path, name), value, supported)]
+
+
+def _identifier(value: int, path: str) -> Errors:
+    return [] if 0 <= value <= field_checks.INT32_MAX else [field_errors.invalid(path, value, names.between(0, field_checks.INT32_MAX))]
+
+
+def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
+    errors: Errors = []
+    seen: set[str] = set()
+    for index, one in enumerate(found):
+        name, where = one.get("name") or "", child(child(path, index), "name")
+        if not name:
+            errors.append(field_errors.required(where))
+        elif len(name) > _SYSCTL_LENGTH_MAX or not re.match(_SYSCTL, name):
+            errors.append(field_errors.invalid(where, name, f"must have at most {_SYSCTL_LENGTH_MAX} characters and match regex {_SYSCTL}"))
+        elif name in seen:
+            errors.append(field_errors.duplicate(where, name))
+        dotted = name.replace("/", ".")
+        for field, prefixes in (("hostNetwork", _NET_SYSCTLS), ("hostIPC", _IPC_SYSCTLS)):
+            if spec.get(field) and dotted.startswith(prefixes):
+                errors.append(field_errors.invalid(where, name, f"may not be specified when '{field}' is true"))
+        seen.add(name)
+    return errors
+
+
+def _seccomp(profile: Object | None, path: str) -> Errors:
+    if profile is None:
+        return []
+    kind, local, where = profile.get("type") or "", profile.get("localhostProfile"), child(path, "localhostProfile")
+    errors: Errors = []
+    if not kind:
+        errors.append(field_errors.required(child(path, "type"), "type is required when seccompProfile is set"))
+    elif kind not in _PROFILES:
+        errors.append(field_errors.not_supported(child(path, "type"), kind, _PROFILES))
+    if kind != "Localhost":
+        text = "can only be set when seccomp type is Localhost"
+        return errors if local is None else [*errors, field_errors.invalid(where, field_errors.Struct(Type=kind, LocalhostProfile=local), text)]
+    if local is None:
+        return [*errors, field_errors.required(where, "must be set when seccomp type is Localhost")]
+    return errors + volume_sources.descending_path(local, where)
+
+
+def _app_armor(profile: Object | None, path: str) -> Errors:
+    if profile is None:
+        return []
+    kind, local, where = profile.get("type") or "", profile.get("localhostProfile"), child(path, "localhostProfile")
+    if not kind:
+        return [field_errors.required(child(path, "type"), "type is required when appArmorProfile is set")]
+    if kind not in _PROFILES:
+        return [field_errors.not_supported(child(path, "type"), kind, _PROFILES)]
+    if kind != "Localhost":
+        return [] if local is None else [field_errors.invalid(where, local, "can only be set when AppArmor type is Localhost")]
+    if not local:
+        return [field_errors.required(where, "must be set when AppArmor type is Localhost")]
+    errors = [field_errors.invalid(where, local, "must not be padded with whitespace")] if local != local.strip() else []
+    if len(local) > _LOCAL_PROFILE_LENGTH_MAX:
+        errors.append(field_errors.too_long(where, _LOCAL_PROFILE_LENGTH_MAX))
+    return errors
+
+
+def _windows(options: Object | None, path: str) -> Errors:
+    """A manifest for Windows is right or wrong here too, though no node can run it."""
+    options = options or {}
+    errors: Errors = []
+    name, spec, user = (options.get(field) for field in ("gmsaCredentialSpecName", "gmsaCredentialSpec", "runAsUserName"))
+    if name is not None:
+        errors += [field_errors.invalid(child(path, "gmsaCredentialSpecName"), name, text) for text in names.dns1123_subdomain(name)]
+    if spec == "":
+        errors.append(field_errors.invalid(child(path, "gmsaCredentialSpec"), "", "gmsaCredentialSpec cannot be an empty string"))
+    elif spec is not None and len(spec) > _GMSA_SPEC_LENGTH_MAX:
+        errors.append(
+            field_errors.invalid(
+                child(path, "gmsaCredentialSpec"), spec, f"gmsaCredentialSpec size must be under {_GMSA_SPEC_LENGTH_MAX // 1024} KiB"
+            )
+        )
+    if user == "":
+        errors.append(field_errors.invalid(child(path, "runAsUserName"), "", "runAsUserName cannot be an empty string"))
+    return errors

@@ -1,0 +1,124 @@
+"""Pure: volumes of pods and how containers mount them (upstream's `ValidateVolumes`, `ValidateVolumeMounts`)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
+
+
+def volumes(found: list[Object], path: str, pod_name: str = "") -> tuple[dict[str, Object], Errors]:
+    """The valid volumes by name, and what is wrong with the others."""
+    errors: Errors = []
+    known: dict[str, Object] = {}
+    made = {f"{pod_name}-{volume.get('name')}" for volume in found if volume.get("ephemeral") is not None and pod_name}
+    for index, volume in enumerate(found):
+        where, name = child(path, index), volume.get("name") or ""
+        wrong = volume_sources.source(volume, where)
+        if not name:
+            wrong.append(field_errors.required(child(where, "name")))
+        else:
+            wrong += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
+        if name in known:
+            wrong.append(field_errors.duplicate(child(where, "name"), name))
+        if not wrong:
+            known[name] = volume
+        claim = (volume.get("persistentVolumeClaim") or {}).get("claimName")
+        if claim and claim in made:
+            text = "must not reference a PVC that gets created for an ephemeral volume"
+            wrong.append(field_errors.invalid(child(where, "persistentVolumeClaim.claimName"), claim, text))
+        errors += wrong
+    return known, errors
+
+
+def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
+    """volumeMounts and volumeDevices of one container."""
+    errors: Errors = []
+    paths: set[str] = set()
+    found, devices = container.get("volumeMounts") or [], container.get("volumeDevices") or []
+    device_names, device_paths = ({one.get(name) for one in devices} for name in ("name", "devicePath"))
+    for index, mount in enumerate(found):
+        where = child(child(path, "volumeMounts"), index)
+        name, mount_path = mount.get("name") or "", mount.get("mountPath") or ""
+        if not name:
+            errors.append(field_errors.required(child(where, "name")))
+        if name not in known:
+            errors.append(field_errors.not_found(child(where, "name"), name))
+        if not mount_path:
+            errors.append(field_errors.required(child(where, "mountPath")))
+        if mount_path in paths:
+            errors.append(field_errors.invalid(child(where, "mountPath"), mount_path, "must be unique"))
+        paths.add(mount_path)
+        if name in device_names:
+            errors.append(field_errors.invalid(child(where, "name"), name, "must not already exist in volumeDevices"))
+        if mount_path in device_paths:
+            errors.append(field_errors.invalid(child(where, "mountPath"), mount_path, "must not already exist as a path in volumeDevices"))
+        errors += _mount_options(mount, container, known.get(name) or {}, where, child(path, "volumeMounts"))
+    return errors + _devices(devices, found, known, child(path, "volumeDevices"))
+
+
+def _mount_options(mount: Object, container: Object, volume: Object, where: str, list_path: str) -> Errors:
+    """Upstream does not say of which mount it speaks in some of these."""
+    errors: Errors = []
+    for name in ("subPath", "subPathExpr"):
+        if not mount.get(name):
+            continue
+        if volume.get("image") is not None:
+            errors.append(field_errors.invalid(child(where, name), mount[name], "not allowed in image volume sources"))
+        if name == "subPathExpr" and mount.get("subPath"):
+            errors.append(field_errors.invalid(child(where, name), mount[name], "subPathExpr and subPath are mutually exclusive"))
+        errors += volume_sources.descending_path(mount[name], child(list_path, name))
+    propagation, at = mount.get("mountPropagation"), child(list_path, "mountPropagation")
+    if propagation is not None and propagation not in _PROPAGATIONS:
+        errors.append(field_errors.not_supported(at, propagation, _PROPAGATIONS))
+    if propagation == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
+        errors.append(field_errors.forbidden(at, "Bidirectional mount propagation is available only to privileged containers"))
+    recursive, at = mount.get("recursiveReadOnly"), child(list_path, "recursiveReadOnly")
+    if recursive in ("Enabled", "IfPossible"):
+        if not mount.get("readOnly"):
+            errors.append(field_errors.forbidden(at, "may only be specified when readOnly is true"))
+        if propagation not in (None, "None"):
+            errors.append(field_errors.forbidden(at, "may only be specified when mountPropagation is None or not specified"))
+    elif recursive not in (None, "Disabled"):
+        errors.append(field_errors.not_supported(at, recursive, ("Disabled", "Enabled", "IfPossible")))
+    return errors
+
+
+def _devices(devices: list[Object], found: list[Object], known: dict[str, Object], path: str) -> Errors:
+    errors: Errors = []
+    seen_names: set[str] = set()
+    seen_paths: set[str] = set()
+    mount_names, mount_paths = ({one.get(name) for one in found} for name in ("name", "mountPath"))
+    for index, device in enumerate(devices):
+        where = child(path, index)
+        name, device_path = device.get("name") or "", device.get("devicePath") or ""
+        volume = known.get(name)
+        if not name:
+            errors.append(field_errors.required(child(where, "name")))
+        if name in seen_names:
+            errors.append(field_errors.invalid(child(where, "name"), name, "must be unique"))
+        if volume is None:
+            errors.append(field_errors.not_found(child(where, "name"), name))
+        elif volume.get("persistentVolumeClaim") is None and volume.get("ephemeral") is None:
+            text = "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode"
+            errors.append(field_errors.invalid(child(where, "name"), name, text))
+        if not device_path:
+            errors.append(field_errors.required(child(where, "devicePath")))
+        if device_path in seen_paths:
+            errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "must be unique"))
+        if ".." in device_path.split("/"):
+            errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "can not contain backsteps ('..')"))
+        else:
+            seen_paths.add(device_path)
+        if name in mount_names:
+            errors.append(field_errors.invalid(child(where, "name"), name, "must not already exist in volumeMounts"))
+        if device_path in mount_paths:
+            errors.append(field_errors.invalid(child(where, "devicePath"), device_path, "must not already exist as a path in volumeMounts"))
+        if name:
+            seen_names.add(name)
+    return errors

@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group rbac.authorization.k8s.io."""

@@ -1,0 +1,51 @@
+"""Pure: roles: which verbs are allowed on what."""
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+Errors = list[FieldError]
+
+
+def _rules(rules: list[Object], path: str, *, cluster: bool) -> Errors:
+    errors: Errors = []
+    for index, rule in enumerate(rules):
+        where = child(path, index)
+        if not rule.get("verbs"):
+            errors.append(field_errors.required(child(where, "verbs"), "verbs must contain at least one value"))
+        if rule.get("nonResourceURLs"):
+            if not cluster:
+                text = "namespaced rules cannot apply to non-resource URLs"
+                errors.append(field_errors.invalid(child(where, "nonResourceURLs"), rule["nonResourceURLs"], text))
+            if rule.get("apiGroups") or rule.get("resources") or rule.get("resourceNames"):
+                text = "rules cannot apply to both regular resources and non-resource URLs"
+                errors.append(field_errors.invalid(child(where, "nonResourceURLs"), rule["nonResourceURLs"], text))
+            continue
+        if not rule.get("apiGroups"):
+            errors.append(field_errors.required(child(where, "apiGroups"), "resource rules must supply at least one api group"))
+        if not rule.get("resources"):
+            errors.append(field_errors.required(child(where, "resources"), "resource rules must supply at least one resource"))
+    return errors
+
+
+class RoleStrategy(Strategy):
+    name_check = staticmethod(names.path_segment)
+    allow_create_on_update = True
+
+    def default(self, obj: Object) -> None:
+        # A Go slice without omitempty: written even when empty.
+        obj.setdefault("rules", None)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        cluster = not self.kind.namespaced
+        errors = _rules(obj.get("rules") or [], "rules", cluster=cluster)
+        selectors = (obj.get("aggregationRule") or {}).get("clusterRoleSelectors")
+        if cluster and obj.get("aggregationRule") is not None and not selectors:
+            text = "at least one clusterRoleSelector required if aggregationRule is non-nil"
+            errors.append(field_errors.required("aggregationRule.clusterRoleSelectors", text))
+        for index, selector in enumerate(selectors or []):
+            where = child("aggregationRule.clusterRoleSelectors", index)
+            problems = object_meta.label_selector(selector, where)
+            errors += [*problems, field_errors.invalid(where, None, "invalid label selector.")] if problems else []
+        return errors

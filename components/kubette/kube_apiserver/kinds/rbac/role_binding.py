@@ -1,0 +1,82 @@
+"""Pure: role bindings: who has a role."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+Errors = list[FieldError]
+_RBAC = "rbac.authorization.k8s.io"
+
+
+class RoleBindingStrategy(Strategy):
+    name_check = staticmethod(names.path_segment)
+    allow_create_on_update = True
+    printer_columns = cells.columns("Name", "Role", "Age", "Users*", "Groups*", "ServiceAccounts*")
+
+    def default(self, obj: Object) -> None:
+        role = obj["roleRef"] = obj.get("roleRef") or {}
+        role["apiGroup"] = role.get("apiGroup") or _RBAC
+        for subject in obj.get("subjects") or []:
+            if not subject.get("apiGroup") and subject.get("kind") in ("User", "Group"):
+                subject["apiGroup"] = _RBAC
+
+    def validate_spec(self, obj: Object) -> Errors:
+        role = obj.get("roleRef") or {}
+        errors: Errors = []
+        if role.get("apiGroup") != _RBAC:
+            errors.append(field_errors.not_supported("roleRef.apiGroup", role.get("apiGroup") or "", [_RBAC]))
+        kinds = ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
+        if role.get("kind") not in kinds:
+            errors.append(field_errors.not_supported("roleRef.kind", role.get("kind") or "", kinds))
+        if not role.get("name"):
+            errors.append(field_errors.required("roleRef.name"))
+        else:
+            errors += [field_errors.invalid("roleRef.name", role["name"], text) for text in names.path_segment(role["name"])]
+        for index, subject in enumerate(obj.get("subjects") or []):
+            errors += _subject(subject, child("subjects", index), namespaced=self.kind.namespaced)
+        return errors
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        if obj.get("roleRef") == old.get("roleRef"):
+            return []
+        return [field_errors.invalid("roleRef", obj.get("roleRef"), "cannot change roleRef")]
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        role = obj.get("roleRef") or {}
+        return [cells.name(obj), f"{role.get('kind')}/{role.get('name')}", cells.age(obj, now), *_subjects(obj)]
+
+
+def _subject(subject: Object, path: str, *, namespaced: bool) -> Errors:
+    errors: Errors = []
+    if not subject.get("name"):
+        errors.append(field_errors.required(child(path, "name")))
+    match subject.get("kind"):
+        case "ServiceAccount":
+            if subject.get("name"):
+                errors += [field_errors.invalid(child(path, "name"), subject["name"], text) for text in names.dns1123_subdomain(subject["name"])]
+            if subject.get("apiGroup"):
+                errors.append(field_errors.not_supported(child(path, "apiGroup"), subject["apiGroup"], [""]))
+            if not subject.get("namespace") and not namespaced:
+                errors.append(field_errors.required(child(path, "namespace")))
+        case "User" | "Group":
+            if subject.get("apiGroup") != _RBAC:
+                errors.append(field_errors.not_supported(child(path, "apiGroup"), subject.get("apiGroup") or "", [_RBAC]))
+        case kind:
+            errors.append(field_errors.not_supported(child(path, "kind"), kind or "", ("ServiceAccount", "User", "Group")))
+    return errors
+
+
+def _subjects(obj: Object) -> list[str]:
+    users, groups, accounts = [], [], []
+    for subject in obj.get("subjects") or []:
+        match subject.get("kind"):
+            case "User":
+                users.append(str(subject.get("name")))
+            case "Group":
+                groups.append(str(subject.get("name")))
+            case "ServiceAccount":
+                accounts.append(f"{subject.get('namespace')}/{subject.get('name')}")
+    return [", ".join(users), ", ".join(groups), ", ".join(accounts)]

@@ -1,0 +1,48 @@
+"""Pure: priority classes: which pods come first."""
+
+from typing import Any
+
+from kubette.api.priorities import HIGHEST_USER_DEFINABLE_PRIORITY, SYSTEM_PRIORITY_CLASSES
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+
+Errors = list[FieldError]
+
+
+class PriorityClassStrategy(Strategy):
+    printer_columns = cells.columns("Name", "Value#", "Global-Default?", "Age", "PreemptionPolicy")
+
+    def default(self, obj: Object) -> None:
+        obj.setdefault("preemptionPolicy", "PreemptLowerPriority")
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        meta.metadata(obj)["generation"] = 1
+
+    def validate_spec(self, obj: Object) -> Errors:
+        name, value = meta.name(obj), obj.get("value") or 0
+        if name.startswith("system-"):
+            if SYSTEM_PRIORITY_CLASSES.get(name) != value:
+                text = (
+                    "priority class names with 'system-' prefix are reserved for system use only. error: "
+                    + name
+                    + " is not a known system priority class"
+                )
+                return [field_errors.forbidden("metadata.name", text)]
+        elif value > HIGHEST_USER_DEFINABLE_PRIORITY:
+            text = f"maximum allowed value of a user defined priority is {HIGHEST_USER_DEFINABLE_PRIORITY}"
+            return [field_errors.forbidden("value", text)]
+        policy = obj.get("preemptionPolicy")
+        return field_checks.one_of(policy, "preemptionPolicy", ("PreemptLowerPriority", "Never"))
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        errors: Errors = []
+        if obj.get("value") != old.get("value"):
+            errors.append(field_errors.forbidden("value", "may not be changed in an update."))
+        return errors + immutable(obj.get("preemptionPolicy"), old.get("preemptionPolicy"), "preemptionPolicy")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        default = bool(obj.get("globalDefault"))
+        return [cells.name(obj), obj.get("value") or 0, default, cells.age(obj, now), obj.get("preemptionPolicy") or ""]

@@ -1,0 +1,1 @@
+"""Pure: rules that kinds of several groups have in common."""

@@ -1,0 +1,72 @@
+"""Pure: checks of single fields that many kinds share."""
+
+import ipaddress
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery.field_errors import FieldError
+
+Errors = list[FieldError]
+
+NOT_NEGATIVE = "must be greater than or equal to 0"
+PROTOCOLS = ("SCTP", "TCP", "UDP")
+INT32_MAX = 2**31 - 1
+NOT_AN_IP = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
+
+
+def one_of(value: Any, path: str, supported: Iterable[str]) -> Errors:
+    """Required, and one of the supported words."""
+    if not value:
+        return [field_errors.required(path)]
+    return [] if value in supported else [field_errors.not_supported(path, value, supported)]
+
+
+def not_negative(value: Any, path: str) -> Errors:
+    return [field_errors.invalid(path, value, NOT_NEGATIVE)] if isinstance(value, int) and value < 0 else []
+
+
+def port_or_name(port: Any, path: str) -> Errors:
+    """A number or the name of a port."""
+    if isinstance(port, str):
+        return [field_errors.invalid(path, port, text) for text in names.port_name(port)]
+    return [field_errors.invalid(path, port or 0, text) for text in names.port_number(port or 0)]
+
+
+def is_ip(value: Any) -> bool:
+    try:
+        ipaddress.ip_address(str(value or ""))
+    except ValueError:
+        return False
+    return True
+
+
+def resource_amount(name: str, amount: Any, path: str) -> Errors:
+    parsed = quantity.parse(amount)
+    if parsed.nanos < 0:
+        return [field_errors.invalid(path, amount, NOT_NEGATIVE)]
+    if ("/" in name or name.startswith("hugepages-") or name in ("pods", "services")) and parsed.milli_value % 1000:
+        return [field_errors.invalid(path, amount, "must be an integer")]
+    return []
+
+
+_HTTP_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
+
+
+def domain_prefixed_path(value: str, path: str) -> Errors:
+    """`acme.io/foo`: whose it is, and a name that he chose."""
+    if not value:
+        return [field_errors.required(path)]
+    host, _, rest = value.partition("/")
+    if not host or not rest:
+        return [field_errors.invalid(path, value, 'must be a domain-prefixed path (such as "acme.io/foo")')]
+    errors = [field_errors.invalid(path, host, text) for text in names.dns1123_subdomain(host)]
+    if not re.fullmatch(_HTTP_PATH, rest):
+        errors.append(field_errors.invalid(path, rest, names.regex_error("Invalid path", _HTTP_PATH)))
+    return errors
+
+
+def segment(value: str | None, path: str) -> Errors:
+    """A name of anything, which has to fit into a URL."""
+    return [field_errors.invalid(path, value, text) for text in names.path_segment(value)] if value else [field_errors.required(path)]

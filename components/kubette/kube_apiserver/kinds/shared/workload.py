@@ -1,0 +1,120 @@
+"""Pure: what the controllers that make pods from a template have in common."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta, names, selectors
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+
+Errors = list[FieldError]
+
+
+def spec_of(obj: Object) -> Object:
+    found: Object = obj.setdefault("spec", {})
+    return found
+
+
+def pod_of(obj: Object) -> Object:
+    """The spec of the pods that it makes."""
+    found: Object = ((obj.get("spec") or {}).get("template") or {}).get("spec") or {}
+    return found
+
+
+def default_template(spec: Object) -> None:
+    """A template is there even when nobody sent one."""
+    pod_defaults.default_pod_spec(spec.setdefault("template", {}).setdefault("spec", {}))
+
+
+# --- numbers and percentages ------------------------------------------------------------------------------------------
+
+
+def int_or_percent(value: Any, path: str) -> Errors:
+    if isinstance(value, int):
+        return not_negative(value, path)
+    return [field_errors.invalid(path, value, text) for text in names.percent(str(value))]
+
+
+def at_most_all(value: Any, path: str) -> Errors:
+    return [field_errors.invalid(path, value, "must not be greater than 100%")] if (_percent_of(value) or 0) > 100 else []
+
+
+def _percent_of(value: Any) -> int | None:
+    return int(value[:-1]) if isinstance(value, str) and re.fullmatch("[0-9]+%", value) else None
+
+
+def is_zero(value: Any) -> bool:
+    """Also for what is neither a number nor a percentage: that is reported by itself."""
+    if isinstance(value, str):
+        return not (_percent_of(value) if value.endswith("%") else re.fullmatch("[+-]?0*[1-9][0-9]*", value))
+    return not value
+
+
+# --- selector and template --------------------------------------------------------------------------------------------
+
+
+def selected_template(spec: Object, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector") -> Errors:
+    """What is wrong with the selector (required, not empty) and with the template of the pods that it has to match.
+
+    `kind` is what upstream calls it in its texts (`deployment`, `ReplicaSet`); `template` where pods get more than the object's own says.
+    """
+    selector = spec.get("selector")
+    if selector is None:
+        errors = [field_errors.required("spec.selector")]
+    else:
+        errors = object_meta.label_selector(selector, "spec.selector")
+        is_valid = not errors
+        if not selector.get("matchLabels") and not selector.get("matchExpressions"):
+            errors.append(field_errors.invalid("spec.selector", selector, f"empty selector is invalid for {kind}"))
+        if not is_valid:
+            return [*errors, field_errors.invalid("spec.selector", selector, no_selector)]
+    template = template if template is not None else spec.get("template") or {}
+    return errors + unmatched(template, selector, "spec.template") + pod_validation.pod_template(template, "spec.template")
+
+
+def unmatched(template: Object, selector: Object | None, path: str) -> Errors:
+    """A valid selector has to match the labels of the template."""
+    labels = (template.get("metadata") or {}).get("labels")
+    if selectors.from_label_selector(selector).matches(labels):
+        return []
+    return [field_errors.invalid(child(path, "metadata.labels"), labels, "`selector` does not match template `labels`")]
+
+
+def runs_for_ever(template: Object, path: str, kind: str) -> Errors:
+    """Pods of a template that are replaced when they end: they restart always, and have no deadline."""
+    spec = template.get("spec") or {}
+    errors: Errors = []
+    if spec.get("restartPolicy") != "Always":
+        errors.append(field_errors.not_supported(child(path, "spec.restartPolicy"), spec.get("restartPolicy") or "", ["Always"]))
+    if spec.get("activeDeadlineSeconds") is not None:
+        errors.append(field_errors.forbidden(child(path, "spec.activeDeadlineSeconds"), f"activeDeadlineSeconds in {kind} is not Supported"))
+    return errors
+
+
+class WorkloadStrategy(Strategy):
+    """What Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
+
+    has_generation = True
+    status_keeps_labels = True
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        feature_fields.drop_disabled(pod_of(obj), None, context.features)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        if context is not None and not subresource:
+            feature_fields.drop_disabled(pod_of(obj), pod_of(old), context.features)
+        super().prepare_for_update(obj, old, subresource, context)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        if old is not None and meta.generation(old) == meta.generation(obj):
+            return []
+        template = (obj.get("spec") or {}).get("template") or {}
+        annotations = (template.get("metadata") or {}).get("annotations")
+        return pod_warnings.template_warnings(template.get("spec") or {}, "spec.template.spec", annotations)
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable((obj.get("spec") or {}).get("selector"), (old.get("spec") or {}).get("selector"), "spec.selector")

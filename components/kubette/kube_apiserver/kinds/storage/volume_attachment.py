@@ -1,0 +1,44 @@
+"""Pure: volume attachments: which volume is to be at which node."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+
+Errors = list[FieldError]
+
+
+class VolumeAttachmentStrategy(Strategy):
+    initial_status = {"attached": False}
+    printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
+
+    def validate_spec(self, obj: Object) -> Errors:
+        spec: dict[str, Any] = obj.get("spec") or {}
+        errors = volume_sources.csi_driver(spec["attacher"], "spec.attacher") if spec.get("attacher") else [field_errors.required("spec.attacher")]
+        source, node = spec.get("source") or {}, spec.get("nodeName") or ""
+        volume, where = source.get("persistentVolumeName"), "spec.source.persistentVolumeName"
+        if (volume is None) == (source.get("inlineVolumeSpec") is None):
+            errors.append(field_errors.required("spec.source", "must specify exactly one of inlineVolumeSpec and persistentVolumeName"))
+        elif volume == "":
+            errors.append(field_errors.required(where, "must specify non empty persistentVolumeName"))
+        elif volume is not None:
+            errors += [field_errors.invalid(where, volume, text) for text in names.dns1123_subdomain(volume)]
+        return errors + [field_errors.invalid("spec.nodeName", node, text) for text in names.dns1123_subdomain(node)]
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable(obj.get("spec"), old.get("spec"), "spec")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec = cells.spec(obj)
+        volume = (spec.get("source") or {}).get("persistentVolumeName") or ""
+        return [
+            cells.name(obj),
+            spec.get("attacher") or "",
+            volume,
+            spec.get("nodeName") or "",
+            bool(cells.status(obj).get("attached")),
+            cells.age(obj, now),
+        ]
