@@ -52,6 +52,9 @@ class Kind:
     until: int = 99
     # Deleting it may wait for a grace period (pods alone, of the built-in kinds).
     graceful: bool = False
+    # Of a CustomResourceDefinition, which also chooses what its lists are called.
+    is_custom: bool = False
+    custom_list_kind: str = ""
 
     @property
     def api_version(self) -> str:
@@ -81,7 +84,7 @@ class Kind:
 
     @property
     def list_kind(self) -> str:
-        return self.kind + "List"
+        return self.custom_list_kind or self.kind + "List"
 
     @property
     def stored(self) -> bool:

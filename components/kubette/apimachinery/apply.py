@@ -125,6 +125,8 @@ def _set_managed(obj: Object, managed: Managed) -> None:
 def _empty_object(obj: Object, schema: Schema) -> Object:
     """What a Go struct of this type encodes to before anything is set, as far as `obj` has the same structs."""
     out: Object = {}
+    if schema.conform is not None:
+        return out
     for name, value in obj.items():
         below = schema.property(name)
         if below is None:

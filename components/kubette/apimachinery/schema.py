@@ -6,7 +6,7 @@ and are needed by `/openapi` only, so they are dropped here: `load_definitions` 
 
 import importlib.machinery
 import importlib.util
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -26,8 +26,8 @@ _SPECIAL = {
     "io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1": "any-object",
     "io.k8s.apimachinery.pkg.runtime.RawExtension": "any-object",
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON": "any",
-    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrBool": "any",
-    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrArray": "any",
+    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrBool": "items-or-boolean",
+    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrArray": "items-or-array",
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrStringArray": "any",
     "io.k8s.apimachinery.pkg.apis.meta.v1.Patch": "any",
 }
@@ -44,6 +44,9 @@ _KEY_DEFAULTS: dict[str, dict[str, Any]] = {
 class Schema:
     """One node. `type` is object (a struct), map, array, string, integer, number, boolean, quantity, int-or-string, time, micro-time, any-object or any.
 
+    Custom resources add `deduced` (anything, but its maps are merged key by key); their definitions add `items-or-boolean` and `items-or-array`: a
+    struct of the schema `items`, or else a boolean, or a list of such structs.
+
     Definitions refer to each other, so nodes form a graph with cycles (JSONSchemaProps): walk it along a value, never on its own.
     """
 
@@ -53,21 +56,23 @@ class Schema:
     format: str = ""
     properties: dict[str, "Schema"] = field(default_factory=dict)
     required: frozenset[str] = frozenset()
-    items: "Schema | None" = None  # of an array or a map
+    items: "Schema | None" = None  # of an array or a map; of a struct that takes fields which it does not name
     list_type: str = "atomic"  # arrays: atomic, set, map
     list_map_keys: tuple[str, ...] = ()
     map_type: str = "granular"  # objects and maps: granular, atomic
     patch_merge_key: str = ""
     patch_strategies: frozenset[str] = frozenset()  # merge, replace, retainKeys
     key_defaults: Mapping[str, Any] = field(default_factory=dict)
+    # At the root of a custom resource, which is no struct of Go's: what `validation.conform` does instead of its own walk.
+    conform: Callable[[dict[str, Any]], list[str]] | None = None
 
     def property(self, name: str) -> "Schema | None":
         """The schema of a field of a struct or an entry of a map; None if there is none."""
         if self.type == "object":
-            return self.properties.get(name)
+            return self.properties.get(name, self.items)
         if self.type == "map":
             return self.items
-        return None
+        return self if self.type == "deduced" else None
 
 
 ANY = Schema("any")
@@ -108,6 +113,8 @@ class Schemas:
             special = _SPECIAL.get(name)
             if special:
                 found.type = special
+                if special.startswith("items-or-"):
+                    found.items = self._compile_definition(name.rpartition("Or")[0], definitions)
             found.key_defaults = _KEY_DEFAULTS.get(found.name, _EMPTY)
         return found
 

@@ -29,7 +29,7 @@ class Comparison(NamedTuple):
 
 
 def _is_map(schema: Schema) -> bool:
-    return schema.type in ("object", "map") and schema.map_type != "atomic"
+    return schema.type in ("object", "map", "deduced") and schema.map_type != "atomic"
 
 
 def _is_list(schema: Schema) -> bool:
@@ -203,11 +203,10 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
     """All fields an applied configuration names."""
     if _is_map(schema) and isinstance(obj, dict):
         out: Trie = {}
-        struct = schema.type == "object"
         for name, value in obj.items():
             child = field_set_of(value, _field(schema, name))
             # Fields of a struct are members by their leaves; an entry of a map is a member itself, and so is what is empty, but for a list with keys.
-            if not struct or value is None or value == {}:
+            if name not in schema.properties or value is None or value == {}:
                 child = {**child, MEMBER: {}}
             if child:
                 out["f:" + name] = child

@@ -30,6 +30,8 @@ class DecodeError(ValueError):
 
 def conform(obj: dict[str, Any], schema: Schema) -> list[str]:
     """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were dropped."""
+    if schema.conform is not None:
+        return schema.conform(obj)
     unknown: list[str] = []
     _struct(obj, schema, "", unknown)
     return unknown
@@ -206,9 +208,23 @@ def _value(value: Any, schema: Schema, struct: str, path: str, unknown: list[str
                 raise _mismatch(value, schema, struct, path)
         case "time" | "micro-time":
             return _time(value, schema, struct, path)
+        case "items-or-boolean" | "items-or-array":
+            return _items_or(value, schema, struct, path)
         case "any-object":
             if not isinstance(value, dict):
                 raise _mismatch(value, schema, struct, path)
+    return value
+
+
+def _items_or(value: Any, schema: Schema, struct: str, path: str) -> Any:
+    """These have decoders of their own, which drop unknown fields without a word."""
+    assert schema.items is not None
+    if isinstance(value, dict):
+        return _value(value, schema.items, struct, path, [])
+    if schema.type == "items-or-array":
+        return _value(value, Schema("array", items=schema.items), struct, path, []) if isinstance(value, list) else []
+    if not isinstance(value, bool):
+        raise DecodeError("boolean or JSON schema expected")
     return value
 
 
