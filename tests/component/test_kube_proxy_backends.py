@@ -73,6 +73,9 @@ async def main():
         for _ in range(10):
             await reset_at_once()
         print(await asyncio.to_thread(get, "http://10.96.0.5/"))
+        subprocess.run("ip addr add 192.0.2.2/24 dev d0".split(), check=True)
+        await backend.apply(service_ports([service], [slice_], "n1"), "", ("192.0.2.2",))
+        print(*[await asyncio.to_thread(get, f"http://192.0.2.{last}:30080/") for last in (1, 2)])
         await backend.apply(service_ports([service], [], "n1"))
         print(await asyncio.to_thread(get, "http://10.96.0.5/"))
         await backend.apply([])
@@ -93,5 +96,5 @@ run_loop(main())
 def test_a_service_answers_is_refused_without_endpoints_and_is_cleaned_up(mode: str) -> None:
     command = ["unshare", "--user", "--map-root-user", "--net", sys.executable, "-c", _SCRIPT, mode]
     result = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert result.stdout.splitlines() == ["hello", "hello", "anyone?", "hello", "refused", "0"], result.stderr
+    assert result.stdout.splitlines() == ["hello", "hello", "anyone?", "hello", "refused hello", "refused", "0"], result.stderr
     assert "Traceback" not in result.stderr  # of clients that reset their connection

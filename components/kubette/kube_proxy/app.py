@@ -47,9 +47,7 @@ async def serve(options: Any) -> None:
         except kubeconfig.KubeconfigError as error:
             raise StartupError(str(error)) from error
         client = await stack.enter_async_context(Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry)))
-        proxier = Proxier(
-            client, backend, settings.node, SYSTEM_CLOCK, registry, settings.min_sync_s, settings.features["PreferSameTrafficDistribution"]
-        )
+        proxier = Proxier(client, backend, settings, SYSTEM_CLOCK, registry)
         mode = type(backend).__name__.lower()
         for failure, address, app in (
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),

@@ -9,6 +9,7 @@ from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
 from kubette.component_base.run import StartupError
+from kubette.kube_proxy import node_port_addresses
 
 _MODES = ("", "iptables", "nftables", "userspace")
 
@@ -61,6 +62,7 @@ class Config:
     cleanup: bool
     features: FeatureGates
     localhost_node_ports: bool = True
+    node_port_addresses: tuple[str, ...] = ()
 
 
 def flag_set() -> FlagSet:
@@ -72,6 +74,7 @@ def flag_set() -> FlagSet:
     flags.string("cluster-cidr", help="The CIDR range of the pods in the cluster.")
     flags.string("healthz-bind-address", "0.0.0.0:10256", "The IP address and port for the health check server to serve on.")
     flags.string("metrics-bind-address", "127.0.0.1:10249", "The IP address and port for the metrics server to serve on.")
+    flags.strings("nodeport-addresses", [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all.")
     feature_gates.add_flag(flags, version.git_version())
     flags.bool("masquerade-all", help="SNAT all traffic sent via Service cluster IPs.")
     flags.duration("iptables-min-sync-period", 1.0, "The minimum period between iptables rule resyncs.")
@@ -102,11 +105,11 @@ def load(options: Any) -> Config:
     if mode not in _MODES:
         text = "must be iptables, ipvs, nftables, userspace or blank (blank means the best-available proxy [currently iptables])"
         raise StartupError(f'failed validate: KubeProxyConfiguration.Mode.ProxyMode: Invalid value: "{mode}": {text}')
-    if document.get("nodePortAddresses"):
-        # To be open on more addresses than was asked for is no small difference.
-        raise StartupError(
-            "failed validate: KubeProxyConfiguration.NodePortAddresses: Forbidden: node ports answer on every address of the node here"
-        )
+    addresses = document.get("nodePortAddresses") or list(options.nodeport_addresses)
+    if not isinstance(addresses, list) or not all(isinstance(each, str) for each in addresses):
+        raise StartupError("failed complete: failed to decode: nodePortAddresses must be a list of strings")
+    if problem := node_port_addresses.problem(addresses):
+        raise StartupError(f"failed validate: {problem}")
     try:
         features = FeatureGates(version.git_version(), document.get("featureGates") or options.feature_gates)
     except ValueError as error:
@@ -124,6 +127,7 @@ def load(options: Any) -> Config:
         options.cleanup,
         features,
         (document.get("iptables") or {}).get("localhostNodePorts") is not False,
+        tuple(addresses),
     )
 
 

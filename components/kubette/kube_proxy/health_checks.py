@@ -9,6 +9,7 @@ from aiohttp import web
 from kubette.component_base import http_server, logs
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy.change_tracker import ServicePort
+from kubette.kube_proxy.node_port_addresses import EVERY
 
 log = logs.logger(__name__)
 
@@ -20,19 +21,19 @@ class HealthChecks:
 
     def __init__(self, is_healthy: Callable[[], bool]) -> None:
         self._is_healthy = is_healthy
-        self._servers: dict[tuple[Name, int], AsyncExitStack] = {}
+        self._servers: dict[tuple[Name, str, int], AsyncExitStack] = {}
         self._endpoints: dict[Name, int] = {}
 
-    async def apply(self, ports: Sequence[ServicePort]) -> None:
-        wanted = {((port.namespace, port.name), port.health_port) for port in ports if port.health_port}
+    async def apply(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...] = EVERY) -> None:
+        wanted = {((port.namespace, port.name), address, port.health_port) for port in ports if port.health_port for address in node_port_ips}
         self._endpoints = {(port.namespace, port.name): len({e.address for e in port.local_endpoints if e.ready}) for port in ports}
         for gone in self._servers.keys() - wanted:
             await self._servers.pop(gone).aclose()
         for new in sorted(wanted - self._servers.keys()):
-            name, port_number = new
+            name, address, port_number = new
             stack = AsyncExitStack()
             try:
-                await stack.enter_async_context(http_server.serving(self._app(name), "0.0.0.0", port_number))
+                await stack.enter_async_context(http_server.serving(self._app(name), address, port_number))
             except StartupError as error:
                 # Tried again with the next change, as upstream does.
                 log.error("Failed to start healthcheck", err=error, service="/".join(name), port=port_number)

@@ -9,6 +9,7 @@ from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import localhost_node_ports, rules
 from kubette.kube_proxy.change_tracker import ServicePort
+from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
 from kubette.stdx import descriptors
 
@@ -66,13 +67,13 @@ class Iptables:
         if self._localhost_node_ports:
             localhost_node_ports.allow()
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "") -> None:
+    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
         """Raises RuntimeError with the program's words; the caller tries again."""
-        text = rules.render(ports, self._cluster_cidr, masquerade_all=self._masquerade_all)
+        text = rules.render(ports, self._cluster_cidr, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips)
         if text == self._written:
             return
         stale = await self._our_chains()
-        text_now = rules.render(ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all)
+        text_now = rules.render(ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips)
         code, _, err = await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text_now)
         if code:
             self._failures.inc()

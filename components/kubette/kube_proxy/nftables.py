@@ -12,6 +12,7 @@ from collections.abc import Sequence
 
 from kubette.kube_proxy import localhost_node_ports
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
+from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
 from kubette.stdx import nftables
 
@@ -33,23 +34,23 @@ class Nftables:
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool) -> None:
         self._cluster_cidr, self._masquerade_all = cluster_cidr, masquerade_all
-        self._written: Sequence[ServicePort] | None = None
+        self._written: tuple[Sequence[ServicePort], tuple[str, ...]] | None = None
         self._made: _Rules | None = None
         self._flows = UdpFlows()
 
     async def prepare(self) -> None:
         localhost_node_ports.allow()
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "") -> None:
+    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
         """Raises OSError; what was written before stays in force then."""
-        if ports != self._written:
-            await asyncio.to_thread(self._write, ports)
-            self._written = list(ports)
+        if (ports, node_port_ips) != self._written:
+            await asyncio.to_thread(self._write, ports, node_port_ips)
+            self._written = (list(ports), node_port_ips)
 
-    def _write(self, ports: Sequence[ServicePort]) -> None:
+    def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         rules, before = _Rules(self._cluster_cidr, self._masquerade_all, self._made), self._made
         self._made = None  # if this fails the next attempt begins with nothing
-        rules.write(ports)
+        rules.write(ports, node_port_ips)
         if before is not None:
             for chain in before.chains - rules.chains:
                 rules.batch.delete_chain(chain)
@@ -75,7 +76,7 @@ class _Rules:
         self.affinities: set[str] = set()
         self._jumps: dict[str, dict[bytes, str]] = {name: {} for name in _MAPS}
 
-    def write(self, ports: Sequence[ServicePort]) -> None:
+    def write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         if self._before is None:
             self.batch.replace_table()
             for name, key in _MAPS.items():
@@ -89,7 +90,7 @@ class _Rules:
             self._nowhere_to_go(port)
         for name, jumps in self._jumps.items():
             self.batch.add_jumps(name, jumps.items())
-        self._hooks()
+        self._hooks(node_port_ips)
 
     def _chain(self, name: str, *rules: bytes) -> str:
         """Make a chain with these rules, unless it was made in this writing."""
@@ -184,18 +185,21 @@ class _Rules:
 
     # -- where packets come in
 
-    def _hooks(self) -> None:
-        to_here = nftables.destination_kind() + nftables.equals(nftables.LOCAL)
+    def _hooks(self, node_port_ips: tuple[str, ...]) -> None:
+        if node_port_ips == EVERY:
+            to_here = [nftables.destination_kind() + nftables.equals(nftables.LOCAL)]
+        else:
+            to_here = [nftables.destination() + nftables.equals(socket.inet_aton(address)) for address in node_port_ips]
         self._chain(
             "services",
             nftables.service() + nftables.look_up_verdict("service-ips"),
-            to_here + nftables.protocol_and_port() + nftables.look_up_verdict("service-nodeports"),
+            *(match + nftables.protocol_and_port() + nftables.look_up_verdict("service-nodeports") for match in to_here),
         )
         is_new = nftables.is_new()
         self._chain(
             "endpoints-check",
             is_new + nftables.service() + nftables.look_up_verdict("no-endpoint-services"),
-            is_new + to_here + nftables.protocol_and_port() + nftables.look_up_verdict("no-endpoint-nodeports"),
+            *(is_new + match + nftables.protocol_and_port() + nftables.look_up_verdict("no-endpoint-nodeports") for match in to_here),
         )
         self._chain("localnet-check", nftables.intrudes_on_loopback() + nftables.verdict(nftables.DROP))
         self._chain("firewall-check", is_new + nftables.service() + nftables.look_up_verdict("firewall-ips"))

@@ -1,7 +1,8 @@
 """The loop: whenever Services, EndpointSlices or the node change, compute the ports and bring the back-end up to date."""
 
 import asyncio
-from collections.abc import Sequence
+import socket
+from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from kubette.client import resources
@@ -9,7 +10,9 @@ from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
+from kubette.kube_proxy import node_port_addresses
 from kubette.kube_proxy.change_tracker import Object, ServicePort, service_ports
+from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 from kubette.stdx.clock import Clock
@@ -27,7 +30,7 @@ class Backend(Protocol):
 
     async def prepare(self) -> None: ...
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str) -> None: ...
+    async def apply(self, ports: Sequence[ServicePort], pod_network: str, node_port_ips: tuple[str, ...]) -> None: ...
 
     async def cleanup(self) -> None: ...
 
@@ -35,15 +38,15 @@ class Backend(Protocol):
 class Proxier:
     """Level-triggered: many changes at once are one pass."""
 
-    def __init__(
-        self, client: Client, backend: Backend, node: str, clock: Clock, registry: Registry, min_sync_s: float, is_node_preferred: bool
-    ) -> None:
-        self._backend, self._node, self._clock, self._min_sync_s = backend, node, clock, min_sync_s
+    def __init__(self, client: Client, backend: Backend, settings: Config, clock: Clock, registry: Registry) -> None:
+        node, is_node_preferred = settings.node, settings.features["PreferSameTrafficDistribution"]
+        self._backend, self._node, self._clock, self._min_sync_s = backend, node, clock, settings.min_sync_s
+        self._node_port_addresses = settings.node_port_addresses
         self._services = Informer(client, resources.SERVICES, label_selector=_NOT_HEADLESS)
         self._slices = Informer(client, resources.ENDPOINTSLICES, label_selector=_NOT_HEADLESS)
         self._nodes = Informer(client, resources.NODES, field_selector=f"metadata.name={node}")
         self._here = (node if is_node_preferred else "", "")  # whose hints count: the node's and its zone's
-        self._known_network = ""
+        self._known_network: tuple[str, tuple[str, ...]] = ("", ())
         self._dirty = asyncio.Event()
         self._nodes.on_change(self._node_changed)
         for informer in (self._services, self._slices):
@@ -57,8 +60,9 @@ class Proxier:
 
     def _node_changed(self, node: Object) -> None:
         here = (self._here[0], (node["metadata"].get("labels") or {}).get("topology.kubernetes.io/zone", ""))
-        if (here, self.pod_network()) != (self._here, self._known_network):
-            self._here, self._known_network = here, self.pod_network()
+        network = (self.pod_network(), self._node_port_ips())
+        if (here, network) != (self._here, self._known_network):
+            self._here, self._known_network = here, network
             self._dirty.set()
 
     def healthy(self, timeout_s: float) -> bool:
@@ -77,6 +81,9 @@ class Proxier:
     def pod_network(self) -> str:
         """The addresses of this node's pods, nothing while they are not known."""
         return str(((self._nodes.get(self._node) or {}).get("spec") or {}).get("podCIDR") or "")
+
+    def _node_port_ips(self) -> tuple[str, ...]:
+        return node_port_addresses.choose(self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine())
 
     async def run(self) -> None:
         await self._backend.prepare()
@@ -108,7 +115,16 @@ class Proxier:
     async def _sync(self) -> None:
         started = self._clock.monotonic()
         ports = service_ports(self._services.list(), self._slices.list(), self._node, self._here)
-        await self._backend.apply(ports, self.pod_network())
-        await self._health_checks.apply(ports)
+        node_port_ips = self._node_port_ips()
+        await self._backend.apply(ports, self.pod_network(), node_port_ips)
+        await self._health_checks.apply(ports, node_port_ips)
         is_first, self.last_updated = not self.last_updated, self._clock.monotonic()
         self._metrics.synced(self.last_updated - started, ports, is_first)
+
+
+def _addresses_of_machine() -> Iterator[str]:
+    """Without those of Services, which the userspace mode puts on the loopback interface."""
+    import psutil
+
+    for interface, addresses in psutil.net_if_addrs().items():
+        yield from (a.address for a in addresses if a.family == socket.AF_INET and (interface != "lo" or a.address.startswith("127.")))

@@ -8,6 +8,7 @@ import hashlib
 from collections.abc import Sequence
 
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
+from kubette.kube_proxy.node_port_addresses import EVERY
 
 MASQUERADE_MARK = "0x4000"
 # Jumps into our chains: (table, our chain, built-in chain, comment, extra match).
@@ -115,7 +116,14 @@ class _Tables:
         self.chains[name] = None
 
 
-def render(ports: Sequence[ServicePort], cluster_cidr: str, stale_chains: Sequence[str] = (), *, masquerade_all: bool = False) -> str:
+def render(
+    ports: Sequence[ServicePort],
+    cluster_cidr: str,
+    stale_chains: Sequence[str] = (),
+    *,
+    masquerade_all: bool = False,
+    node_port_ips: tuple[str, ...] = EVERY,
+) -> str:
     """The input of `iptables-restore`. `stale_chains` are nat chains of an earlier run that must go."""
     tables = _Tables()
     _fixed(tables)
@@ -129,7 +137,8 @@ def render(ports: Sequence[ServicePort], cluster_cidr: str, stale_chains: Sequen
             _external(tables, port, cluster_cidr)
     # Last in KUBE-SERVICES: whatever is addressed to this machine itself may be a node port.
     last = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"
-    tables.nat.append(f'-A KUBE-SERVICES -m comment --comment "{last}" -m addrtype --dst-type LOCAL -j KUBE-NODEPORTS')
+    to_here = ["-m addrtype --dst-type LOCAL"] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
+    tables.nat += [f'-A KUBE-SERVICES -m comment --comment "{last}" {match} -j KUBE-NODEPORTS' for match in to_here]
     gone = [c for c in stale_chains if c not in tables.chains]
     filter_chains = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-FORWARD", "KUBE-NODEPORTS", "KUBE-FIREWALL", "KUBE-PROXY-FIREWALL")
     nat_chains = ["KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-POSTROUTING", "KUBE-MARK-MASQ", *tables.chains, *gone]

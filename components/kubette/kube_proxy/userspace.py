@@ -17,6 +17,7 @@ from typing import Any, cast
 from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
+from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -234,7 +235,7 @@ class Userspace:
         except OSError as error:
             log.warning("Could not prepare relaying in the name of clients: pods see this machine's address", err=error)
 
-    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "") -> None:
+    async def apply(self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY) -> None:
         self._network.cidr = pod_network
         wanted: dict[Where, _Wanted] = {}
         for port in ports:
@@ -244,12 +245,12 @@ class Userspace:
                 wanted[port.protocol, address, port.port] = external
             for address in port.load_balancer_ips:
                 wanted[port.protocol, address, port.port] = replace(external, clients=port.source_ranges)
-            if port.node_port:
-                wanted[port.protocol, "0.0.0.0", port.node_port] = external
+            for address in node_port_ips if port.node_port else ():
+                wanted[port.protocol, address, port.node_port] = external
         for where in [w for w in self._listeners if w not in wanted]:
             self._listeners.pop(where).close()
             del self._targets[where]
-        await self._own_addresses({w[1] for w in wanted} - {"0.0.0.0"})
+        await self._own_addresses({w[1] for w in wanted} - set(node_port_ips))
         for where, each in wanted.items():
             target = self._targets.setdefault(where, _Target(self._network))
             target.wanted = each

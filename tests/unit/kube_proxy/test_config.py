@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import config
+from kubette.kube_proxy import config, node_port_addresses
 from kubette.kubeadm import addons
 from kubette.kubeadm.config import Cluster
 from kubette.stdx import go_yaml
@@ -42,9 +42,28 @@ def test_every_file_that_upstream_takes_is_taken_and_what_has_no_effect_is_said(
 
 
 def test_what_would_be_wrong_in_silence_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(StartupError, match=r"KubeProxyConfiguration\.NodePortAddresses: Forbidden"):
-        load(tmp_path, nodePortAddresses=["10.0.0.0/8"])
+    with pytest.raises(StartupError, match=r"KubeProxyConfiguration\.NodePortAddresses\[1\]: .* must be a valid CIDR"):
+        load(tmp_path, nodePortAddresses=["10.0.0.0/8", "10.0.0.1"])
+    with pytest.raises(StartupError, match="can't use both 'primary' and CIDRs"):
+        load(tmp_path, nodePortAddresses=["10.0.0.0/8", "primary"])
     with pytest.raises(StartupError, match='Mode.ProxyMode: Invalid value: "wrong"'):
         load(tmp_path, mode="wrong")
     with pytest.raises(StartupError, match="conntrack must be an object"):
         load(tmp_path, conntrack=7)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "chosen"),
+    [
+        (None, "0.0.0.0"),
+        (["0.0.0.0/0"], "0.0.0.0"),
+        (["fd00::/8"], "0.0.0.0"),
+        (["primary"], "192.0.2.7"),
+        (["10.0.0.0/8", "127.0.0.0/8"], "10.1.1.1 127.0.0.1"),
+        (["172.16.0.0/12"], ""),
+    ],
+)
+def test_node_ports_answer_on_the_addresses_that_are_asked_for(tmp_path, wanted, chosen):
+    node = {"status": {"addresses": [{"type": "Hostname", "address": "n1"}, {"type": "InternalIP", "address": "192.0.2.7"}]}}
+    setting = load(tmp_path, nodePortAddresses=wanted).node_port_addresses
+    assert " ".join(node_port_addresses.choose(setting, node, ["127.0.0.1", "10.1.1.1", "192.0.2.7"])) == chosen

@@ -1,0 +1,39 @@
+"""Pure: on which of the machine's addresses node ports answer (`nodePortAddresses`)."""
+
+import ipaddress
+from collections.abc import Iterable, Sequence
+
+from kubette.kube_proxy.change_tracker import Object
+
+EVERY = ("0.0.0.0",)
+PRIMARY = "primary"
+
+
+def problem(wanted: Sequence[str]) -> str:
+    """What is wrong with the setting; nothing if it is right."""
+    for index, each in enumerate(wanted):
+        invalid = f'KubeProxyConfiguration.NodePortAddresses[{index}]: Invalid value: "{each}"'
+        if each == PRIMARY and len(wanted) > 1:
+            return f"{invalid}: can't use both 'primary' and CIDRs"
+        if each != PRIMARY and not _is_cidr(each):
+            return f"{invalid}: must be a valid CIDR"
+    return ""
+
+
+def _is_cidr(text: str) -> bool:
+    try:
+        ipaddress.ip_network(text, strict=False)
+    except ValueError:
+        return False
+    return "/" in text
+
+
+def choose(wanted: Sequence[str], node: Object, of_machine: Iterable[str]) -> tuple[str, ...]:
+    """`EVERY`, or some addresses, perhaps none."""
+    if PRIMARY in wanted:
+        known = (node.get("status") or {}).get("addresses") or ()
+        return tuple(a["address"] for kind in ("InternalIP", "ExternalIP") for a in known if a["type"] == kind and ":" not in a["address"])[:1]
+    networks = [ipaddress.ip_network(each, strict=False) for each in wanted if ":" not in each]
+    if not networks or any(network.prefixlen == 0 for network in networks):
+        return EVERY
+    return tuple(sorted({address for address in of_machine if any(ipaddress.ip_address(address) in network for network in networks)}))
