@@ -3,11 +3,12 @@
 import socket
 from typing import Any
 
+from kubette.api import releases
 from kubette.client import elected
 from kubette.client.events import NewRecorder
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import metrics
+from kubette.component_base import metrics, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import config
 from kubette.kube_scheduler.metrics import Metrics
@@ -33,7 +34,8 @@ async def _schedule(client: Client, names: list[str], instruments: Metrics, feat
         schedulers = []
         for name in names:
             recorder = NewRecorder(client, name, f"{name}-{socket.gethostname()}")
-            schedulers.append(Scheduler(client, factory, recorder, default_profile.profile(features), name, SYSTEM_CLOCK, instruments))
+            profile = default_profile.profile(releases.parse(version.git_version()), features)
+            schedulers.append(Scheduler(client, factory, recorder, profile, name, SYSTEM_CLOCK, instruments))
             scope.start(recorder.run(), f"events of {name}")
         factory.start(scope)
         await factory.wait_synced()

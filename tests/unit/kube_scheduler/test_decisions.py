@@ -4,13 +4,14 @@ from typing import Any
 
 import pytest
 
+from kubette.api.releases import Release
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.framework import FitError, Snapshot
 from kubette.kube_scheduler.node_info import NodeInfo, requests
 from kubette.kube_scheduler.plugins import default_profile
 
-PROFILE = default_profile.profile(FeatureGates("v1.37.0"))
+PROFILE = default_profile.profile(Release(1, 37, 0), FeatureGates("v1.37.0"))
 
 
 def node(name: str, cpu: str = "4", taints: list[dict[str, str]] | None = None, unschedulable: bool = False, **labels: str) -> NodeInfo:
@@ -54,10 +55,7 @@ def test_the_articles_example_goes_to_the_node_with_most_left() -> None:
 def test_reasons_are_counted_and_sorted() -> None:
     taint = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
     text = refusal(pod("web", "10"), node("cp", "16", [taint]), node("a", "1"), node("b", "16", unschedulable=True))
-    assert text == (
-        "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint {node-role.kubernetes.io/control-plane: }, "
-        "1 node(s) were unschedulable."
-    )
+    assert text == ("0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable.")
     assert refusal(pod("web")) == "no nodes available to schedule pods"
 
 

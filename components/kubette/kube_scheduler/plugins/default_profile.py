@@ -1,5 +1,6 @@
 """Pure: the plugins of `default-scheduler`, in upstream's order and with upstream's weights."""
 
+from kubette.api.releases import Release
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler.framework import Profile
 from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
@@ -13,8 +14,8 @@ from kubette.kube_scheduler.plugins.volume_binding import VolumeBinding
 from kubette.kube_scheduler.plugins.volume_restrictions import VolumeRestrictions
 
 
-def profile(features: FeatureGates) -> Profile:
-    taints, affinity, fit = TaintToleration(), NodeAffinity(), NodeResourcesFit()
+def profile(release: Release, features: FeatureGates) -> Profile:
+    taints, affinity, fit = TaintToleration(release), NodeAffinity(), NodeResourcesFit()
     spread, pods = PodTopologySpread(features["MatchLabelKeysInPodTopologySpread"]), InterPodAffinity()
     devices = (DynamicResources(),) if features["DynamicResourceAllocation"] else ()
     return Profile(

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.api import node_selectors
+from kubette.api.taints import tolerates
 from kubette.kube_scheduler.framework import Rejection, Snapshot, scaled, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object, host_ports
-from kubette.kube_scheduler.plugins.taint_toleration import tolerates
 
 _UNSCHEDULABLE_TAINT = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 

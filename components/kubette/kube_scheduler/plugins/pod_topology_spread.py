@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api import node_selectors
+from kubette.api.taints import tolerates
 from kubette.apimachinery import selectors
 from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
-from kubette.kube_scheduler.plugins.taint_toleration import tolerates
 
 HOSTNAME = "kubernetes.io/hostname"
 _SYSTEM_DEFAULTS = ((HOSTNAME, 3), ("topology.kubernetes.io/zone", 5))

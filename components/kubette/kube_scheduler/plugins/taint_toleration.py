@@ -3,27 +3,18 @@
 from collections.abc import Sequence
 from typing import Any
 
+from kubette.api.releases import Release
+from kubette.api.taints import tolerates
 from kubette.kube_scheduler.framework import Rejection, Snapshot, scaled, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 
-def toleration_matches(toleration: Object, taint: Object) -> bool:
-    """core/v1's Toleration.ToleratesTaint."""
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
-        return False
-    if toleration.get("key") and toleration["key"] != taint["key"]:
-        return False
-    if (toleration.get("operator") or "Equal") == "Exists":
-        return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
-
-
-def tolerates(pod: Object, taint: Object) -> bool:
-    return any(toleration_matches(t, taint) for t in pod["spec"].get("tolerations") or ())
-
-
 class TaintToleration:
     name = "TaintToleration"
+
+    def __init__(self, release: Release) -> None:
+        # Later releases keep a node's taints from those who may read only the pod.
+        self._names_the_taint = release < Release(1, 34, 2)
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> None:
         return None
@@ -31,7 +22,8 @@ class TaintToleration:
     def filter(self, state: None, pod: Object, node: NodeInfo) -> Rejection | None:
         for taint in node.taints:
             if taint["effect"] in ("NoSchedule", "NoExecute") and not tolerates(pod, taint):
-                return unresolvable(f"node(s) had untolerated taint {{{taint['key']}: {taint.get('value') or ''}}}")
+                which = f" {{{taint['key']}: {taint.get('value') or ''}}}" if self._names_the_taint else "(s)"
+                return unresolvable(f"node(s) had untolerated taint{which}")
         return None
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> bool:

@@ -405,6 +405,13 @@ STORIES: list[tuple[str, Break, str]] = [
     ("quota-used-up", listed("resourcequotas", obj("q", "default", status={"hard": {"pods": "2"}, "used": {"pods": "2"}})), "pods: used 2 of 2"),
     ("pod-unschedulable", listed("pods", pending("0/2 nodes are available: 2 Insufficient cpu.")), "no node has as much cpu"),
     ("pod-unschedulable", listed("pods", pending("0/2 nodes are available: 2 node(s) had untolerated taint {team: blue}.")), "the taint team"),
+    (
+        "pod-unschedulable",
+        lambda facts: listed("pods", pending("0/2 nodes are available: 2 node(s) had untolerated taint(s)."))(
+            changed("nodes", "node01", lambda node: {**node, "spec": {"taints": [{"key": "team", "effect": "NoSchedule"}]}})(facts)
+        ),
+        "team and the pod does not tolerate",
+    ),
     ("pod-not-noticed", listed("pods", pending()), "no scheduler is at work"),
     ("pod-not-noticed", listed("pods", pending(schedulerName="mine")), '"mine"'),
     ("pod-image-not-found", listed("pods", waiting(pod("x", image="ngnix"), "ImagePullBackOff", "not found")), 'did you mean "nginx"?'),

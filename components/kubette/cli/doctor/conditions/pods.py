@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from kubette.api import volumes
+from kubette.api import taints, volumes
 from kubette.apimachinery import meta
 from kubette.cli.doctor import reading
 from kubette.cli.doctor.facts import CONTROL_PLANE, Facts, Object
@@ -47,7 +47,7 @@ _PHRASES = (
     ),
     (r"were unschedulable", "nodes are cordoned", "kubectl get nodes; kubectl uncordon NODE"),
     (
-        r"untolerated taint\(?s?\)? \{?([^}:,]+)",
+        r"untolerated taint \{([^}:,]+)",
         "nodes have the taint {0} and the pod does not tolerate it",
         "kubectl describe nodes; add a toleration, or take the taint away",
     ),
@@ -88,12 +88,19 @@ def _describe(pod: Object) -> str:
     return f"kubectl describe pod {pod['metadata']['name']}{reading.in_namespace(pod)}"
 
 
+def _untolerated(pod: Object, facts: Facts) -> list[str]:
+    """The keys of the taints that keep it off nodes: the scheduler of newer releases does not name them."""
+    found = (taint for node in facts.listed("nodes") for taint in (node.get("spec") or {}).get("taints") or ())
+    return sorted({taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)})
+
+
 def unschedulable(facts: Facts) -> Iterator[Seen]:
     for pod in facts.listed("pods"):
         scheduled = reading.condition(pod, "PodScheduled")
         if (pod.get("status") or {}).get("phase") == "Pending" and scheduled.get("reason") == "Unschedulable":
             message = str(scheduled.get("message") or "")
-            decoded = [(why.format(*found.groups()), remedy) for pattern, why, remedy in _PHRASES if (found := re.search(pattern, message))]
+            named = message.replace("untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}")
+            decoded = [(why.format(*found.groups()), remedy) for pattern, why, remedy in _PHRASES if (found := re.search(pattern, named))]
             why = "; ".join(why for why, _ in decoded) or "no node passes the scheduler's filters"
             yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][1] if decoded else _describe(pod))
 

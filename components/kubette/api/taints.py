@@ -1,0 +1,20 @@
+"""Pure: which taints a pod tolerates."""
+
+from typing import Any
+
+Object = dict[str, Any]
+
+
+def toleration_matches(toleration: Object, taint: Object) -> bool:
+    """core/v1's Toleration.ToleratesTaint."""
+    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
+        return False
+    if toleration.get("key") and toleration["key"] != taint["key"]:
+        return False
+    if (toleration.get("operator") or "Equal") == "Exists":
+        return True
+    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
+
+
+def tolerates(pod: Object, taint: Object) -> bool:
+    return any(toleration_matches(t, taint) for t in (pod.get("spec") or {}).get("tolerations") or ())
