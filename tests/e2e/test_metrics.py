@@ -82,3 +82,16 @@ def test_every_component_has_what_dashboards_ask_for(cluster: Cluster, kubectl: 
     (used,) = re.findall(f"^container_memory_usage_bytes{of_web}", texts["cadvisor"], re.MULTILINE)
     parts = [int(one) for part in ("rss", "cache") for one in re.findall(f"^container_memory_{part}{of_web}", texts["cadvisor"], re.MULTILINE)]
     assert sum(parts) == int(used) > 0
+
+
+@pytest.mark.style("kubeadm")
+def test_the_scheduler_knows_clients_by_the_authority_that_the_cluster_publishes(cluster: Cluster) -> None:
+    pair = "/etc/kubernetes/pki/apiserver-kubelet-client"
+    asked = f"curl -sk --cert {pair}.crt --key {pair}.key https://127.0.0.1:10259/metrics"
+    eventually(lambda: cluster.typed("controlplane", asked), lambda said: "scheduler_pending_pods" in said or "kube-apiserver-kubelet-client" in said)
+
+
+@pytest.mark.style("kubeadm")
+def test_every_secure_port_tells_curl_that_it_speaks_tls(cluster: Cluster) -> None:
+    said = cluster.typed("controlplane", "curl -s 'http://127.0.0.1:{6443,10250,10257,10259}/metrics'")
+    assert said.count("Client sent an HTTP request to an HTTPS server.") == 4

@@ -5,16 +5,15 @@ SubjectAccessReview. Answers are remembered for ten seconds. `/healthz`, `/ready
 """
 
 import hashlib
-import ssl
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.client import resources
+from kubette.client.client_certificates import ClientCertificates, User
 from kubette.client.rest import FAILURES, Client
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
@@ -25,34 +24,7 @@ CACHE_ENTRIES_MAX = 1024
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-@dataclass(frozen=True, slots=True)
-class User:
-    """Who asks."""
-
-    name: str
-    uid: str = ""
-    groups: tuple[str, ...] = ()
-
-
 ANONYMOUS = User("system:anonymous", groups=("system:unauthenticated",))
-
-
-@dataclass(frozen=True, slots=True)
-class RequestHeader:
-    """A front proxy (the API server's aggregator) names the user in headers; its certificate comes from a CA of its own."""
-
-    ca_file: str
-    allowed_names: tuple[str, ...] = ()
-    username_headers: tuple[str, ...] = ("x-remote-user",)
-    group_headers: tuple[str, ...] = ("x-remote-group",)
-
-    def user(self, certificate: User, headers: Any) -> User | None:
-        """The user a proxy with this certificate speaks for; None if it may not, or names none."""
-        if self.allowed_names and certificate.name not in self.allowed_names:
-            return None
-        name = next((headers[h] for h in self.username_headers if headers.get(h)), "")
-        groups = [value for h in self.group_headers for value in headers.getall(h, [])]
-        return User(name, groups=(*groups, "system:authenticated")) if name else None
 
 
 class _Cache:
@@ -79,13 +51,12 @@ class DelegatedAuth:
     def __init__(
         self,
         reviewer: Client | None,
+        certificates: ClientCertificates,
         allowed_paths: Sequence[str] = ALWAYS_ALLOWED,
-        request_header: RequestHeader | None = None,
         clock: Clock = SYSTEM_CLOCK,
     ) -> None:
         self._reviewer = reviewer
-        self._request_header = request_header
-        self._proxy_issuers = _subjects(request_header.ca_file) if request_header is not None else frozenset()
+        self._certificates = certificates
         self._allowed_paths = tuple(allowed_paths)
         self._tokens, self._verdicts = _Cache(clock), _Cache(clock)
 
@@ -113,12 +84,9 @@ class DelegatedAuth:
 
     async def authenticate(self, request: web.Request) -> User | None:
         """The user; anonymous without credentials, None for credentials that are wrong."""
-        certificate = _peer_certificate(request)
-        user = _certificate_user(certificate)
-        if user is not None:
-            if self._request_header is not None and certificate.get("issuer") in self._proxy_issuers:
-                return self._request_header.user(user, request.headers)
-            return user
+        connection = request.get_extra_info("ssl_object")
+        if connection is not None and connection.getpeercert():
+            return self._certificates.user(connection, request.headers)
         header = request.headers.get("Authorization", "")
         if not header.lower().startswith("bearer "):
             return ANONYMOUS
@@ -154,25 +122,3 @@ class DelegatedAuth:
         spec = {"user": user.name, "uid": user.uid, "groups": list(user.groups), "nonResourceAttributes": {"verb": verb, "path": path}}
         review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
         return bool((review.get("status") or {}).get("allowed"))
-
-
-def _peer_certificate(request: web.Request) -> Any:
-    """The verified client certificate as the ssl module describes it; {} if there is none."""
-    transport = request.transport
-    connection = transport.get_extra_info("ssl_object") if transport is not None else None
-    return (connection.getpeercert() or {}) if isinstance(connection, ssl.SSLObject) else {}
-
-
-def _certificate_user(certificate: Any) -> User | None:
-    """Common name and organisations; TLS has verified the certificate."""
-    pairs = [pair for part in certificate.get("subject", ()) for pair in part]
-    names = [str(value) for key, value in pairs if key == "commonName"]
-    groups = tuple(str(value) for key, value in pairs if key == "organizationName")
-    return User(names[0], groups=(*groups, "system:authenticated")) if names else None
-
-
-def _subjects(ca_file: str) -> frozenset[Any]:
-    """The subjects of a CA bundle, as `getpeercert` shows issuers."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(cafile=ca_file)
-    return frozenset(ca["subject"] for ca in context.get_ca_certs() if "subject" in ca)

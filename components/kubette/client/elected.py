@@ -42,6 +42,7 @@ def add_serving_flags(flags: FlagSet, port: int) -> None:
     flags.strings("requestheader-username-headers", ["x-remote-user"], "Request headers to inspect for usernames.")
     flags.strings("requestheader-group-headers", ["x-remote-group"], "Request headers to inspect for groups.")
     flags.string("authentication-kubeconfig", help="kubeconfig of an account that may create tokenreviews.authentication.k8s.io.")
+    flags.bool("authentication-skip-lookup", help="If false, the authorities that no flag names are looked up in the cluster.")
     flags.string("authorization-kubeconfig", help="kubeconfig of an account that may create subjectaccessreviews.authorization.k8s.io.")
     flags.strings("authorization-always-allow-paths", ["/healthz", "/readyz", "/livez"], "HTTP paths to skip during authorization.")
 

@@ -3,14 +3,17 @@
 import contextlib
 import ssl
 from collections.abc import AsyncIterator
+from pathlib import Path
 from typing import Any
 
 from aiohttp import web
 
-from kubette.client.delegated_auth import DelegatedAuth, RequestHeader
+from kubette.client.client_certificates import ClientCertificates, RequestHeader
+from kubette.client.delegated_auth import DelegatedAuth
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, metrics, tls, version
 from kubette.component_base.run import StartupError
+from kubette.stdx.tasks import Scope
 
 
 def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[str, health.Check]) -> web.Application:
@@ -35,31 +38,39 @@ async def serving(options: Any, registry: metrics.Registry, checks: dict[str, he
     if options.secure_port == 0:
         yield
         return
-    request_header = None
+    certificates = client_certificates(options)
+    app = application(DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths), registry, checks)
+    async with Scope() as scope, http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context):
+        if reviewer is not None and not options.authentication_skip_lookup:
+            scope.start(certificates.follow(reviewer), "client authorities")
+        yield
+
+
+def client_certificates(options: Any) -> ClientCertificates:
+    """As the flags of `elected.add_serving_flags` say. Raises StartupError."""
+    proxy = None
     if options.requestheader_client_ca_file:
-        request_header = RequestHeader(
-            options.requestheader_client_ca_file,
+        proxy = RequestHeader(
+            _bundle(options.requestheader_client_ca_file),
             tuple(options.requestheader_allowed_names),
             tuple(options.requestheader_username_headers),
             tuple(options.requestheader_group_headers),
         )
-    auth = DelegatedAuth(reviewer, options.authorization_always_allow_paths, request_header)
-    app = application(auth, registry, checks)
-    async with http_server.serving(app, options.bind_address, options.secure_port, _context(options)):
-        yield
+    return ClientCertificates(lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy)
 
 
 def _context(options: Any) -> ssl.SSLContext:
     if options.tls_cert_file:
-        context = tls.server_context(options.tls_cert_file, options.tls_private_key_file)
-    else:
-        from kubette.component_base import self_signed
+        return tls.server_context(options.tls_cert_file, options.tls_private_key_file)
+    from kubette.component_base import self_signed
 
-        context = self_signed.server_context(options.bind_address)
-    for ca_file in filter(None, (options.client_ca_file, options.requestheader_client_ca_file)):
-        try:
-            context.load_verify_locations(cafile=ca_file)
-        except (OSError, ssl.SSLError) as error:
-            raise StartupError(f"unable to load client CA provider: {ca_file}: {error}") from error
-        context.verify_mode = ssl.CERT_OPTIONAL
-    return context
+    return self_signed.server_context(options.bind_address)
+
+
+def _bundle(ca_file: str) -> str:
+    try:
+        text = Path(ca_file).read_text("ascii", errors="ignore")  # comments between the certificates may be in any encoding
+        tls.client_context(ca_data=text or "\n")
+    except OSError as error:
+        raise StartupError(f"unable to load client CA provider: {ca_file}: {error}") from error
+    return text

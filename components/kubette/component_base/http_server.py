@@ -1,19 +1,20 @@
-"""One way to listen: an aiohttp application on an address, plain or TLS, with limits.
-
-The limits are those that recent holes of such servers taught (RELIABILITY, lesson 10): header time, header size, body size.
-"""
+"""One way to listen: an aiohttp application on an address, plain or TLS, with limits on the size of headers and on idle time."""
 
 import contextlib
-import errno
+import os
 import ssl
 from collections.abc import AsyncIterator
 from typing import Any
 
 from aiohttp import web
 
+from kubette.component_base import tls_port
 from kubette.component_base.run import StartupError
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
+OPTIONS: dict[str, Any] = {"access_log": None, "keepalive_timeout": KEEPALIVE_S, "max_field_size": 1 << 16, "max_line_size": 1 << 16}
+
+Tls = ssl.SSLContext | tls_port.CurrentContext | None
 
 
 def split_host_port(address: str) -> tuple[str, int]:
@@ -24,19 +25,26 @@ def split_host_port(address: str) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
-@contextlib.asynccontextmanager
-async def serving(app: web.Application, host: str, port: int, ssl_context: ssl.SSLContext | None = None, **runner_options: Any) -> AsyncIterator[int]:
+def serving(app: web.Application, host: str, port: int, tls: Tls = None) -> contextlib.AbstractAsyncContextManager[int]:
     """Serve `app` while the block runs; yields the port that is bound. A port in use is a StartupError in Go's words."""
-    options: dict[str, Any] = {"access_log": None, "keepalive_timeout": KEEPALIVE_S, "max_field_size": 65536, "max_line_size": 65536}
-    runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1.0, **{**options, **runner_options})
-    await runner.setup()
-    try:
-        site = web.TCPSite(runner, host or None, port, ssl_context=ssl_context, backlog=1024)
+    return running(web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1.0, **OPTIONS), host, port, tls)
+
+
+@contextlib.asynccontextmanager
+async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int, tls: Tls) -> AsyncIterator[int]:
+    """As `serving`, for a server that routes by itself."""
+    async with contextlib.AsyncExitStack() as stack:
+        await runner.setup()
+        stack.push_async_callback(runner.cleanup)
+        assert runner.server is not None, "a runner that is set up has a server"
         try:
-            await site.start()
+            if tls is None:
+                await web.TCPSite(runner, host or None, port, backlog=tls_port.BACKLOG).start()
+                bound = int(runner.addresses[0][1])
+            else:
+                current = (lambda: tls) if isinstance(tls, ssl.SSLContext) else tls
+                bound = await stack.enter_async_context(tls_port.listening(runner.server, host, port, current))
         except OSError as error:
-            reason = "address already in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error)).lower()
+            reason = (os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)).lower()
             raise StartupError(f"failed to create listener: failed to listen on {host}:{port}: listen tcp {host}:{port}: bind: {reason}") from error
-        yield int(runner.addresses[0][1]) if runner.addresses else port
-    finally:
-        await runner.cleanup()
+        yield bound

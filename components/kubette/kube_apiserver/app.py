@@ -51,7 +51,6 @@ log = logs.logger(__name__)
 CERTIFICATES_PERIOD_S = 60.0
 ETCD_CHECK_TIMEOUT_S = 2.0  # upstream's --etcd-healthcheck-timeout
 ETCD_START_TIMEOUT_S = 20.0
-HTTP_OPTIONS: dict[str, Any] = {"keepalive_timeout": http_server.KEEPALIVE_S, "max_line_size": 1 << 16, "max_field_size": 1 << 16, "access_log": None}
 
 
 async def serve(options: Any) -> None:
@@ -217,23 +216,10 @@ class App:
             if pair.refresh():
                 log.info("Reloaded serving certificate")
 
-    @contextlib.asynccontextmanager
-    async def _listening(self, context: Any) -> Any:
+    def _listening(self, context: Any) -> contextlib.AbstractAsyncContextManager[int]:
         options = self.config.options
-        runner = web.ServerRunner(web.Server(self.server.handle, handler_cancellation=True, **HTTP_OPTIONS), shutdown_timeout=1.0)
-        await runner.setup()
-        try:
-            site = web.TCPSite(runner, options.bind_address or None, options.secure_port, ssl_context=context, backlog=1024)
-            try:
-                await site.start()
-            except OSError as error:
-                address = f"{options.bind_address}:{options.secure_port}"
-                reason = (error.strerror or str(error)).lower()
-                reason = "address already in use" if "address already in use" in reason else reason
-                raise StartupError(f"failed to create listener: failed to listen on {address}: listen tcp {address}: bind: {reason}") from error
-            yield
-        finally:
-            await runner.cleanup()
+        runner = web.ServerRunner(web.Server(self.server.handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0)
+        return http_server.running(runner, options.bind_address, options.secure_port, context)
 
     async def _stop(self) -> None:
         self._stopping = True

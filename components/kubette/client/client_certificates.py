@@ -1,0 +1,115 @@
+"""Whose certificates a component's port takes: those of the authorities that its flags name, and where they name none, of those that the API server
+publishes in the config map `kube-system/extension-apiserver-authentication` (apiserver's DelegatingAuthenticationOptions).
+"""
+
+import json
+import ssl
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.client import resources
+from kubette.client.reflector import Object, Reflector
+from kubette.client.rest import Client
+from kubette.component_base import logs
+
+log = logs.logger(__name__)
+
+NAMESPACE, CONFIG_MAP = "kube-system", "extension-apiserver-authentication"
+
+
+@dataclass(frozen=True, slots=True)
+class User:
+    """Who asks."""
+
+    name: str
+    uid: str = ""
+    groups: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RequestHeader:
+    """A front proxy (the API server's aggregator) names the user in headers; its certificate comes from a CA of its own."""
+
+    authorities: str  # PEM
+    allowed_names: tuple[str, ...] = ()
+    username_headers: tuple[str, ...] = ("x-remote-user",)
+    group_headers: tuple[str, ...] = ("x-remote-group",)
+
+    def user(self, certificate: User, headers: Any) -> User | None:
+        """The user a proxy with this certificate speaks for; None if it may not, or names none."""
+        if self.allowed_names and certificate.name not in self.allowed_names:
+            return None
+        name = next((headers[h] for h in self.username_headers if headers.get(h)), "")
+        groups = [value for h in self.group_headers for value in headers.getall(h, [])]
+        return User(name, groups=(*groups, "system:authenticated")) if name else None
+
+
+class ClientCertificates:
+    """The authorities of the moment, and in `context` the TLS that verifies by them. Raises ssl.SSLError for a text that holds no certificate."""
+
+    def __init__(self, new_context: Callable[[], ssl.SSLContext], authorities: str = "", proxy: RequestHeader | None = None) -> None:
+        self._new_context, self._given = new_context, (authorities, proxy)
+        self._trust(authorities, proxy)
+
+    def _trust(self, authorities: str, proxy: RequestHeader | None) -> None:
+        # A context cannot forget an authority, so each change makes a new one.
+        context, of_proxies = self._new_context(), proxy.authorities if proxy else ""
+        for bundle in filter(None, (authorities, of_proxies)):
+            context.load_verify_locations(cadata=bundle)
+            context.verify_mode = ssl.CERT_OPTIONAL
+        self.context, self._authorities, self._proxy = context, authorities, proxy
+        self._issuers, self._proxy_issuers = _subjects(authorities), _subjects(of_proxies)
+
+    def user(self, connection: ssl.SSLObject, headers: Any) -> User | None:
+        """Who asks over a connection with a client certificate; None if that is nobody."""
+        certificate: Any = connection.getpeercert()
+        owner, issuer = _owner(certificate), certificate["issuer"]
+        if owner is None:
+            return None
+        if self._proxy is not None and issuer in self._proxy_issuers:
+            return self._proxy.user(owner, headers) or (owner if issuer in self._issuers else None)
+        # An older connection was verified by authorities that may have been withdrawn since.
+        return owner if connection.context is self.context or issuer in self._issuers else None
+
+    async def follow(self, client: Client) -> None:
+        """Take from the cluster, until cancelled, what was not given."""
+        if not all(self._given):
+            await Reflector(client, resources.CONFIGMAPS, self, NAMESPACE, field_selector=f"metadata.name={CONFIG_MAP}").run()
+
+    def replace(self, objects: list[Object]) -> None:
+        for obj in objects:
+            self.apply("ADDED", obj)
+
+    def apply(self, kind: str, obj: Object) -> None:
+        """What was published last stays in force while the config map is gone or broken."""
+        data = obj.get("data") or {}
+        try:
+            wanted = (self._given[0] or data.get("client-ca-file", ""), self._given[1] or _published_proxy(data))
+            if wanted != (self._authorities, self._proxy):
+                self._trust(*wanted)
+        except (ValueError, TypeError, ssl.SSLError) as error:
+            log.error("Unable to load client CA bundle", configmap=f"{NAMESPACE}/{CONFIG_MAP}", err=error)
+
+
+def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:
+    if not data.get("requestheader-client-ca-file"):
+        return None
+    lists = (json.loads(data.get(f"requestheader-{key}") or "[]") for key in ("allowed-names", "username-headers", "group-headers"))
+    return RequestHeader(data["requestheader-client-ca-file"], *(tuple(map(str, each or ())) for each in lists))
+
+
+def _owner(certificate: Any) -> User | None:
+    """Common name and organisations; TLS has verified the certificate."""
+    pairs = [pair for part in certificate.get("subject", ()) for pair in part]
+    names = [str(value) for key, value in pairs if key == "commonName"]
+    groups = tuple(str(value) for key, value in pairs if key == "organizationName")
+    return User(names[0], groups=(*groups, "system:authenticated")) if names else None
+
+
+def _subjects(bundle: str) -> frozenset[Any]:
+    """The subjects of a CA bundle, as `getpeercert` shows issuers."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if bundle:
+        context.load_verify_locations(cadata=bundle)
+    return frozenset(ca["subject"] for ca in context.get_ca_certs() if "subject" in ca)

@@ -1,0 +1,72 @@
+"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the certificates of its moment."""
+
+import asyncio
+import contextlib
+import socket
+import ssl
+from collections.abc import AsyncIterator, Callable
+
+from kubette.component_base import logs
+from kubette.stdx.tasks import Scope
+
+log = logs.logger(__name__)
+
+BACKLOG = 1024
+HANDSHAKE_TIMEOUT_S = 32.0  # upstream's ReadHeaderTimeout
+ACCEPT_RETRY_S = 0.5
+_HTTP_BEGINNINGS = (b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO")
+_NOT_HTTPS = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
+
+NewProtocol = Callable[[], asyncio.Protocol]
+CurrentContext = Callable[[], ssl.SSLContext]
+
+
+@contextlib.asynccontextmanager
+async def listening(new_protocol: NewProtocol, host: str, port: int, context: CurrentContext) -> AsyncIterator[int]:
+    """Accept while the block runs; yields the port that is bound. Raises OSError."""
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
+        listener.setblocking(False)
+        async with Scope() as scope:
+            scope.start(_accept(listener, scope, new_protocol, context), f"port {port}")
+            yield listener.getsockname()[1]
+
+
+async def _accept(listener: socket.socket, scope: Scope, new_protocol: NewProtocol, context: CurrentContext) -> None:
+    while True:
+        try:
+            connection, peer = listener.accept()
+        except (BlockingIOError, ConnectionAbortedError):
+            await _wait_readable(listener)
+        except OSError as error:  # out of descriptors or memory
+            log.error("http: Accept error", err=error)
+            await asyncio.sleep(ACCEPT_RETRY_S)
+        else:
+            connection.setblocking(False)
+            scope.start(_greet(connection, f"{peer[0]}:{peer[1]}", new_protocol, context))
+
+
+async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol, context: CurrentContext) -> None:
+    try:
+        with connection:
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
+                await _wait_readable(connection)
+            if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
+                connection.recv(1 << 16)  # closing with unread bytes would reset the connection, and the answer be lost
+                connection.send(_NOT_HTTPS)
+                log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
+                return
+            handed_over = socket.socket(fileno=connection.detach())
+        loop = asyncio.get_running_loop()
+        await loop.connect_accepted_socket(new_protocol, handed_over, ssl=context(), ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
+    except (OSError, RuntimeError) as error:  # the latter is uvloop's word for a connection that was reset
+        log.v(2, f"http: TLS handshake error from {peer}", err=error)
+
+
+async def _wait_readable(sock: socket.socket) -> None:
+    loop, readable = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(sock.fileno(), readable.set)
+    try:
+        await readable.wait()
+    finally:
+        loop.remove_reader(sock.fileno())
