@@ -484,3 +484,56 @@ def test_a_service_whose_condition_does_not_hold_is_skipped(box: Box) -> None:
     assert box.run("systemctl", "start", "web").returncode == 0
     assert (box.get("web.service")["ActiveState"], box.get("web.service")["Result"]) == ("inactive", "exec-condition")
     assert "web.service: Skipped due to 'exec-condition'." in box.run("journalctl", "-u", "web", "-o", "cat").stdout
+
+
+def test_isolating_a_target_stops_what_it_does_not_want(box: Box) -> None:
+    sleeps = "[Service]\nExecStart=/bin/sleep 600\n"
+    box.unit("wanted.service", sleeps, wanted=True)
+    box.unit("by-hand.service", sleeps)
+    box.unit("stays.service", "[Unit]\nIgnoreOnIsolate=yes\n" + sleeps)
+    box.boot()
+    box.run("systemctl", "start", "by-hand", "stays")
+
+    def states() -> list[str]:
+        return [box.get(f"{name}.service")["ActiveState"] for name in ("wanted", "by-hand", "stays")]
+
+    assert "Operation refused, unit may not be isolated." in box.run("systemctl", "isolate", "network.target").stderr
+    assert box.run("systemctl", "isolate", "rescue").returncode == 0
+    assert eventually(lambda: states() == ["inactive", "inactive", "active"])
+    assert box.run("systemctl", "default").returncode == 0
+    assert states() == ["active", "inactive", "active"]
+
+
+def test_clean_removes_the_directories_of_a_stopped_service_by_kind(box: Box) -> None:
+    box.unit("keeps.service", "[Service]\nExecStart=/bin/sleep 600\nRuntimeDirectory=kept\nRuntimeDirectoryPreserve=yes\nLogsDirectory=kept\n", True)
+    box.boot()
+    assert "Unit is not inactive" in box.run("systemctl", "clean", "keeps").stderr
+    box.run("systemctl", "stop", "keeps")
+    assert "No matching resources found." in box.run("systemctl", "clean", "--what=state", "keeps").stderr
+    for flags, left in (((), "/var/log/kept\n"), (("--what=all",), "")):
+        assert box.run("systemctl", "clean", *flags, "keeps").returncode == 0
+        assert box.run("ls", "-d", "/run/kept", "/var/log/kept").stdout == left
+
+
+def test_a_cursor_finds_its_place_also_after_rotation_and_vacuum(box: Box) -> None:
+    box.unit("say@.service", "[Service]\nType=oneshot\nSyslogIdentifier=say\nExecStart=/bin/echo %i\n")
+    box.boot()
+
+    def read(*flags: str) -> list[str]:
+        return box.run("journalctl", "-t", "say", "-o", "cat", *flags).stdout.split()
+
+    def say(word: str) -> None:
+        box.call("StartUnit", name=f"say@{word}.service")
+        assert eventually(lambda: word in read())
+
+    say("one")
+    say("two")
+    *said, _, _, cursor = read("--show-cursor", "--cursor-file=/run/seen")
+    assert said == ["one", "two"]
+    assert box.run("journalctl", "--rotate").returncode == 0
+    say("three")
+    assert (read("--cursor", cursor), read("--cursor", cursor, "-r")) == (["two", "three"], ["two", "one"])
+    assert (read("--cursor-file=/run/seen"), read("--cursor-file=/run/seen")) == (["three"], [])
+    box.run("journalctl", "--vacuum-files=1")
+    assert read() == read("--after-cursor", cursor) == ["three"]
+    assert box.run("journalctl", "--cursor=nonsense").stderr == "Failed to seek to cursor: Invalid argument\n"

@@ -6,9 +6,9 @@ the searched directories (see `loader`) replaces the text.
 """
 
 _TARGETS = {
-    "default.target": ("Multi-User System", "Requires=multi-user.target\nAfter=multi-user.target"),
-    "multi-user.target": ("Multi-User System", "Requires=basic.target\nAfter=basic.target"),
-    "graphical.target": ("Graphical Interface", "Requires=multi-user.target\nAfter=multi-user.target"),
+    "default.target": ("Multi-User System", "Requires=multi-user.target\nAfter=multi-user.target\nAllowIsolate=yes"),
+    "multi-user.target": ("Multi-User System", "Requires=basic.target\nAfter=basic.target\nAllowIsolate=yes"),
+    "graphical.target": ("Graphical Interface", "Requires=multi-user.target\nAfter=multi-user.target\nAllowIsolate=yes"),
     "basic.target": ("Basic System", "Requires=sysinit.target\nAfter=sysinit.target\nWants=sockets.target timers.target paths.target slices.target"),
     "sysinit.target": ("System Initialization", "Wants=local-fs.target swap.target\nAfter=local-fs.target swap.target"),
     "sockets.target": ("Socket Units", ""),
@@ -33,7 +33,7 @@ _TARGETS = {
     "poweroff.target": ("System Power Off", "DefaultDependencies=no"),
     "reboot.target": ("System Reboot", "DefaultDependencies=no"),
     "halt.target": ("System Halt", "DefaultDependencies=no"),
-    "rescue.target": ("Rescue Mode", "Requires=sysinit.target\nAfter=sysinit.target"),
+    "rescue.target": ("Rescue Mode", "Requires=sysinit.target\nAfter=sysinit.target\nAllowIsolate=yes"),
 }
 
 

@@ -17,14 +17,14 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.init_client import LINE_BYTES_MAX, SOCKET_PATH
-from kubette.init import install, properties, settings_reader, unit_events
+from kubette.init import install, properties, service_directories, settings_reader, unit_events
 from kubette.init.install import InstallError
 from kubette.init.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
 from kubette.init.manager import Inhibitor, Manager, MethodError
 from kubette.init.service_runner import ServiceRunner
 from kubette.init.streams import CHUNK_BYTES
 from kubette.init.unit import Unit
-from kubette.init.unit_graph import RELOAD, RESTART, START, STOP
+from kubette.init.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
 from kubette.stdx import tasks
 
 log = logs.logger(__name__)
@@ -204,7 +204,7 @@ def _job_error(manager: Manager, name: str, outcome: str) -> MethodError:
 
 
 async def _start(connection: Connection, params: dict[str, Any]) -> Any:
-    return await _job(connection, params, START)
+    return await _job(connection, params, ISOLATE if params.get("mode") == "isolate" else START)
 
 
 async def _stop(connection: Connection, params: dict[str, Any]) -> Any:
@@ -257,6 +257,20 @@ async def _kill(connection: Connection, params: dict[str, Any]) -> Any:
         if not pid:
             raise MethodError("NoSuchProcess", "No control process to kill")
         os.kill(pid, number)
+    return {}
+
+
+async def _clean(connection: Connection, params: dict[str, Any]) -> Any:
+    unit = _loaded(connection.manager, _name(params))
+    if unit.active_state not in ("inactive", "failed"):
+        raise MethodError("UnitBusy", "Unit is not inactive or has pending job.")
+    if unit.runner is None or not service_directories.clean(unit.runner.spec, params["mask"]):
+        raise MethodError("NothingToClean", "No matching resources found.")
+    return {}
+
+
+async def _rotate_journal(connection: Connection, params: dict[str, Any]) -> Any:
+    connection.manager.journal.rotate()
     return {}
 
 
@@ -412,6 +426,8 @@ METHODS: dict[str, Callable[[Connection, dict[str, Any]], Awaitable[Any]]] = {
     "ReloadOrRestartUnit": _reload_or_restart,
     "TryReloadOrRestartUnit": _try_reload_or_restart,
     "KillUnit": _kill,
+    "CleanUnit": _clean,
+    "RotateJournal": _rotate_journal,
     "ResetFailedUnit": _reset_failed,
     "EnableUnitFiles": _enable,
     "DisableUnitFiles": _disable,

@@ -47,14 +47,18 @@ class Journal:
         """A message of PID 1 itself."""
         self.write(unit, "systemd", 1, priority, message)
 
-    def _open(self) -> None:
+    def rotate(self) -> None:
+        """Archive what is written so far. The one method that raises OSError: somebody waits for its answer."""
+        self._open(full_bytes=1)
+
+    def _open(self, full_bytes: int = 0) -> None:
         """Open the active file; archive it first when it is full."""
         self.directory.mkdir(parents=True, exist_ok=True)
         path = self.directory / _ACTIVE
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
-        if path.exists() and path.stat().st_size >= FILE_BYTES_MAX - 64 * 1024:
+        if path.exists() and path.stat().st_size >= (full_bytes or FILE_BYTES_MAX - 64 * 1024):
             archived = _archived(self.directory)
             following = (int(_ARCHIVED.fullmatch(archived[-1].name)[1]) if archived else 0) + 1  # type: ignore[index]
             os.replace(path, self.directory / f"system@{following:08d}.jsonl")

@@ -4,6 +4,7 @@ import datetime
 import fnmatch
 import json
 import re
+import zlib
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -37,10 +38,16 @@ class Record:
         row = [self.time_us, self.boot_id, self.hostname, self.unit, self.identifier, self.pid, self.priority, self.message]
         return json.dumps(row, ensure_ascii=False, separators=(",", ":")).encode(errors="replace") + b"\n"
 
+    @property
+    def cursor(self) -> str:
+        """Its place, in the parts of journald's cursors that need no numbering: boot, time, and a sum of the content."""
+        return f"b={self.boot_id};t={self.time_us:x};x={zlib.crc32(self.encode()):x}"
+
     def fields(self) -> dict[str, str]:
         """journald's field names, as `-o json` shows them."""
         from_manager = self.pid == 1 and self.identifier == "systemd"
         fields = {
+            "__CURSOR": self.cursor,
             "__REALTIME_TIMESTAMP": str(self.time_us),
             "_BOOT_ID": self.boot_id,
             "_HOSTNAME": self.hostname,
@@ -60,6 +67,18 @@ def decode(row: Any) -> Record | None:
     if not isinstance(row, list) or len(row) != 8:
         return None
     return Record(*row)
+
+
+def seek(records: list[Record], cursor: str, after: bool) -> list[Record]:
+    """The records from a cursor on, or `after` it; by its time where its own record is not among them. Raises TimeError."""
+    found = re.search(r"(?:^|;)t=([0-9a-f]+)(?:;|$)", cursor)
+    if found is None:
+        raise TimeError("Failed to seek to cursor: Invalid argument")
+    time_us = int(found[1], 16)
+    for index, record in enumerate(records):
+        if record.time_us == time_us and record.cursor == cursor:
+            return records[index + after :]
+    return [record for record in records if record.time_us >= time_us]
 
 
 _PREFIX = re.compile(r"<([0-7])>")

@@ -9,10 +9,10 @@ import shutil
 import struct
 import subprocess
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from kubette.init import catalog, journal, journal_text, unit_file
+from kubette.init import bus, catalog, journal, journal_text, unit_file
 from kubette.init.journal_text import Filter, Record
 from kubette.init.systemctl_options import mangle
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -29,6 +29,8 @@ _OPTIONS = {
     "-D": ("value", "directory"), "--directory": ("value", "directory"), "-k": ("", "dmesg"), "--dmesg": ("", "dmesg"), "-l": ("", "full"), "--full": ("", "full"),
     "-F": ("value", "field"), "--field": ("value", "field"), "-N": ("", "fields"), "--fields": ("", "fields"), "--output-fields": ("value", "output_fields"),
     "--vacuum-size": ("value", "vacuum_size"), "--vacuum-time": ("value", "vacuum_time"), "--vacuum-files": ("value", "vacuum_files"),
+    "-c": ("value", "cursor"), "--cursor": ("value", "cursor"), "--after-cursor": ("value", "after_cursor"), "--cursor-file": ("value", "cursor_file"),
+    "--show-cursor": ("", "show_cursor"), "--rotate": ("", "rotate"),
     # One journal, in which every line is at once.
     "-m": ("", "merge"), "--merge": ("", "merge"), "--system": ("", "system"), "--sync": ("", "sync"), "--flush": ("", "sync"),
 }  # fmt: skip
@@ -114,39 +116,88 @@ def _run(options: dict[str, list[str]], matches: list[str]) -> int:
 
         print(f"Archived and active journals take up {status_text.format_bytes(size)} in the file system.")
         return 0
-    if "sync" in options:
-        return 0
+    if "rotate" in options:
+        _rotate()
     if wishes := {name: values[-1] for name, values in options.items() if name.startswith("vacuum_")}:
         return _vacuum(wishes, directory)
+    if "sync" in options or "rotate" in options:
+        return 0
     accept = _filter(options, matches, directory)
     if "field" in options or "fields" in options:
         found = [record.fields() for record in journal.read(accept, directory)]
         wanted = options.get("field", [""])[-1]
         print("\n".join(sorted({each[wanted] for each in found if wanted in each} if wanted else {name for each in found for name in each})))
         return 0
-    follow = "follow" in options
-    count = _count(options, follow)
-    follower = Follower(directory) if follow else None
-    records = list(journal.read(accept, directory)) if count is None else journal.tail(accept, count, directory)
-    if "reverse" in options:
-        records.reverse()
-    if not records and not follow:
-        if "quiet" not in options:
+    only = frozenset(name for each in options.get("output_fields", []) for name in each.split(","))
+    return _show(options, accept, directory, Look(mode, zone, "no_hostname" in options, "catalog" in options, only))
+
+
+def _show(options: dict[str, list[str]], accept: Filter, directory: str, look: "Look") -> int:
+    follower = Follower(directory) if "follow" in options else None
+    records, newest = _select(options, accept, directory)
+    if not records and follower is None:
+        if "quiet" not in options and look.mode.startswith(("short", "with-unit", "verbose")):
             print("-- No entries --")
         return 0
-    only = frozenset(name for each in options.get("output_fields", []) for name in each.split(","))
-    look = Look(mode, zone, "no_hostname" in options, "catalog" in options, only)
-    lines = _lines(records, look)
-    if not follow and "no_pager" not in options and sys.stdout.isatty() and shutil.which("less"):
+    lines = list(_lines(records, look))
+    if records:
+        _save_cursor(options, records[-1])
+        lines += [f"-- cursor: {records[-1].cursor}"] if "show_cursor" in options else []
+    if follower is None and "no_pager" not in options and sys.stdout.isatty() and shutil.which("less"):
         return _page(lines, to_end="end" in options)
     for line in lines:
         print(line)
     if follower is not None:
         sys.stdout.flush()
-        last = records[-1] if records else None
-        for line in _lines(follower.records(accept, last), look):
+        for line in _lines(_remembered(options, follower.records(accept, newest)), look):
             print(line, flush=True)
     return 0
+
+
+def _select(options: dict[str, list[str]], accept: Filter, directory: str) -> tuple[list[Record], Record | None]:
+    """The records in the order in which they are shown, and the newest that was read: following goes on behind it."""
+    cursor, is_reversed = _cursor(options), "reverse" in options
+    count = _count(options, "follow" in options and not cursor)
+    read = list(journal.read(accept, directory)) if count is None or cursor else journal.tail(accept, count or 1, directory)
+    records = read
+    if cursor and is_reversed:
+        records = read[: len(read) - len(journal_text.seek(read, cursor, after="cursor" in options))]
+    elif cursor:
+        records = journal_text.seek(read, cursor, after="cursor" not in options)
+    return (records[::-1] if is_reversed else records)[:count], read[-1] if read else None
+
+
+def _cursor(options: dict[str, list[str]]) -> str:
+    if sum(name in options for name in ("since", "cursor", "after_cursor")) > 1:
+        raise UsageError("Please specify only one of --since=, --cursor=, and --after-cursor=.")
+    try:
+        saved = Path(options["cursor_file"][-1]).read_text(errors="replace").strip() if "cursor_file" in options else ""
+    except FileNotFoundError:
+        saved = ""
+    except OSError as error:
+        raise UsageError(f"Failed to read cursor file {error.filename}: {error.strerror}") from None
+    return saved or (options.get("cursor") or options.get("after_cursor") or [""])[-1]
+
+
+def _save_cursor(options: dict[str, list[str]], record: Record) -> None:
+    try:
+        if "cursor_file" in options:
+            Path(options["cursor_file"][-1]).write_text(record.cursor + "\n")
+    except OSError as error:
+        raise UsageError(f"Failed to write new cursor to {error.filename}: {error.strerror}") from None
+
+
+def _remembered(options: dict[str, list[str]], records: Iterable[Record]) -> Iterator[Record]:
+    for record in records:
+        yield record
+        _save_cursor(options, record)
+
+
+def _rotate() -> None:
+    try:
+        bus.Bus().call("RotateJournal")
+    except (bus.NotBooted, bus.BusError) as error:
+        raise UsageError(f"Failed to rotate the journal: {error}") from None
 
 
 def _vacuum(wishes: dict[str, str], directory: str) -> int:

@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.init import accounts
@@ -56,3 +56,15 @@ def remove(spec: ServiceSpec, will_run_again: bool) -> None:
         return
     for name in spec.directories.get("RuntimeDirectory", ()):
         shutil.rmtree(Path(_BASES["RuntimeDirectory"], name), ignore_errors=True)
+
+
+def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
+    """Remove those of some kinds (`cache`, `state`, …, `all`); answers whether the service has any of them. Raises ValueError, OSError."""
+    kinds = [kind for word in what for kind in (_BASES if word == "all" else [f"{word.capitalize()}Directory"])]
+    if not _BASES.keys() >= set(kinds):
+        raise ValueError(f"Invalid resource type: {','.join(what)}")
+    named = [(Path(_BASES[kind]), name) for kind in kinds for name in spec.directories.get(kind, ())]
+    for base, name in named:
+        if (base / name).is_dir() and base.resolve() in (base / name).resolve().parents:
+            shutil.rmtree(base / name)
+    return bool(named)

@@ -33,7 +33,7 @@ CONDITION_KEYS = (
     "FileIsExecutable", "Environment", "Host", "User", "Virtualization", "Architecture", "KernelCommandLine", "Capability", "FirstBoot",
 )  # fmt: skip
 _UNIT_KEYS = {
-    "Description", "Documentation", "DefaultDependencies", "RefuseManualStart", "RefuseManualStop", "StartLimitBurst", "StartLimitIntervalSec", "StartLimitInterval",
+    "AllowIsolate", "IgnoreOnIsolate", "Description", "Documentation", "DefaultDependencies", "RefuseManualStart", "RefuseManualStop", "StartLimitBurst", "StartLimitIntervalSec", "StartLimitInterval",
     "SourcePath", "RequiresMountsFor",
     *DEPENDENCY_KEYS, *(f"Condition{key}" for key in CONDITION_KEYS), *(f"Assert{key}" for key in CONDITION_KEYS),
 }  # fmt: skip
@@ -90,6 +90,8 @@ class UnitSpec:
     start_limit_interval_s: float = DEFAULT_START_LIMIT_INTERVAL_S
     refuse_manual_start: bool = False
     refuse_manual_stop: bool = False
+    allow_isolate: bool = False
+    ignore_on_isolate: bool = False
     warnings: tuple[str, ...] = ()
 
     def of(self, key: str) -> tuple[str, ...]:
@@ -176,6 +178,8 @@ def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
         start_limit_interval_s=interval,
         refuse_manual_start=reader.boolean("RefuseManualStart", False),
         refuse_manual_stop=reader.boolean("RefuseManualStop", False),
+        allow_isolate=reader.boolean("AllowIsolate", False),
+        ignore_on_isolate=reader.boolean("IgnoreOnIsolate", False),
         warnings=(*unit.warnings, *_unknown_sections(unit, suffix), *reader.warnings, *limits.warnings, *install.warnings),
     )
 

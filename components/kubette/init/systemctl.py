@@ -43,7 +43,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         command, names = (options.words[0], options.words[1:]) if options.words else ("list-units", [])
         if command not in COMMANDS:
             raise UsageError(f"Unknown command verb {command}.")
-        for attribute, commands in (("runtime", ("edit", "mask", "unmask")), ("drop_in", ("edit",))):
+        for attribute, commands in (("runtime", ("edit", "mask", "unmask")), ("drop_in", ("edit",)), ("what", ("clean",))):
             if options.has(attribute) and command not in commands:
                 raise UsageError(f"systemctl: option '--{attribute.replace('_', '-')}' has no meaning for {command} here")
         if options.has("force") and command not in (*_POWER, "edit"):
@@ -79,7 +79,7 @@ def _expand(bus: Bus, names: Sequence[str]) -> list[str]:
     return found
 
 
-def _job(method: str, verb: str) -> Callable[[Bus, list[str], Options], int]:
+def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Options], int]:
     """start, stop, restart, …: one job a unit, in the order given."""
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
@@ -88,7 +88,7 @@ def _job(method: str, verb: str) -> Callable[[Bus, list[str], Options], int]:
             if verb != "stop" and bus.call("GetUnit", name=name)["NeedDaemonReload"]:
                 _warn_changed(name)
             try:
-                bus.call(method, name=name, wait=not options.has("no_block"))
+                bus.call(method, name=name, wait=not options.has("no_block"), **more)
             except BusError as error:
                 if error.name in ("JobFailed", "JobTimeout", "JobCanceled", "JobDependency"):
                     text = error.message
@@ -99,6 +99,27 @@ def _job(method: str, verb: str) -> Callable[[Bus, list[str], Options], int]:
         return code
 
     return run
+
+
+def _isolate(bus: Bus, names: list[str], options: Options) -> int:
+    if len(names) > 1:
+        raise UsageError("Too many arguments.")
+    return _job("StartUnit", "start", mode="isolate")(bus, [name if "." in name else f"{name}.target" for name in names], options)
+
+
+def _enter(target: str) -> Callable[[Bus, list[str], Options], int]:
+    return lambda bus, names, options: _isolate(bus, [target, *names], options)
+
+
+def _clean(bus: Bus, names: list[str], options: Options) -> int:
+    code = 0
+    for name in _expand(bus, need(names)):
+        try:
+            bus.call("CleanUnit", name=name, mask=options.list("what") or ["cache", "runtime"])
+        except BusError as error:
+            print(f"Failed to clean unit {name}: {error.message}", file=sys.stderr)
+            code = 1
+    return code
 
 
 def _enable(bus: Bus, names: list[str], options: Options) -> int:
@@ -442,6 +463,10 @@ COMMANDS: dict[str, Callable[[Bus, list[str], Options], int]] = {
     "try-restart": _job("TryRestartUnit", "restart"),
     "reload": _job("ReloadUnit", "reload"),
     "reload-or-restart": _job("ReloadOrRestartUnit", "restart"),
+    "isolate": _isolate,
+    "default": _enter("default.target"),
+    "rescue": _enter("rescue.target"),
+    "clean": _clean,
     "enable": _enable,
     "disable": _disable,
     "mask": _mask,

@@ -30,6 +30,7 @@ _OPTIONS = {
     "-o": (True, "output"),
     "--runtime": (False, "runtime"),
     "--drop-in": (True, "drop_in"),
+    "--what": (True, "what"),
     "--type": (True, "type"),
     "-t": (True, "type"),
     "--state": (True, "state"),

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from kubette.init.service_spec import UnitSpec
 
 START, STOP, RESTART, RELOAD = "start", "stop", "restart", "reload"
+ISOLATE = "isolate"  # a request only: its jobs are starts and stops
 
 REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
 # When one of these stops, who named it in the setting stops as well.
@@ -67,7 +68,7 @@ class Graph:
 def plan(graph: Graph, anchor: str, job: str, active: Callable[[str], bool]) -> Transaction:
     """The transaction for one request. `active` says whether a unit is up or on its way. Raises TransactionError."""
     transaction = Transaction(anchor)
-    if job in (START, RESTART):
+    if job in (START, RESTART, ISOLATE):
         spec = graph.load(anchor)
         if spec is None:
             raise TransactionError("NoSuchUnit", f"Unit {anchor} not found.")
@@ -75,6 +76,8 @@ def plan(graph: Graph, anchor: str, job: str, active: Callable[[str], bool]) -> 
         _pull_stop(graph, transaction, anchor, active)
     elif job == RELOAD:
         transaction.jobs[anchor] = RELOAD
+    elif job == ISOLATE:
+        _pull_isolate(graph, transaction, anchor, active)
     else:
         _pull_start(graph, transaction, anchor, job, active)
         if job == RESTART:
@@ -103,6 +106,16 @@ def _pull_stop(graph: Graph, transaction: Transaction, name: str, active: Callab
     for follower in graph.that_name(name, STOP_FOLLOWS):
         if active(follower):
             _pull_stop(graph, transaction, follower, active)
+
+
+def _pull_isolate(graph: Graph, transaction: Transaction, anchor: str, active: Callable[[str], bool]) -> None:
+    """Start all that the anchor would start on an empty machine, and stop the rest. Scopes stay, and with them containers."""
+    if not graph.loaded()[anchor].allow_isolate:
+        raise TransactionError("NoIsolation", "Operation refused, unit may not be isolated.")
+    _pull_start(graph, transaction, anchor, START, lambda _: False)
+    for name, spec in sorted(graph.loaded().items()):
+        if active(name) and not spec.ignore_on_isolate and not name.endswith((".scope", ".slice")):
+            transaction.jobs.setdefault(name, STOP)
 
 
 def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, active: Callable[[str], bool]) -> None:

@@ -4,7 +4,7 @@ Most of them are sandboxes and limits of the kernel's cgroups, which are the hos
 """
 
 UNIT = frozenset({
-    "AllowIsolate", "CollectMode", "FailureAction", "FailureActionExitStatus", "IgnoreOnIsolate", "JobRunningTimeoutSec", "JobTimeoutAction", "JobTimeoutRebootArgument",
+    "CollectMode", "FailureAction", "FailureActionExitStatus", "JobRunningTimeoutSec", "JobTimeoutAction", "JobTimeoutRebootArgument",
     "JobTimeoutSec", "JoinsNamespaceOf", "OnFailureJobMode", "OnSuccessJobMode", "PropagatesReloadTo", "RebootArgument", "ReloadPropagatedFrom", "StartLimitAction",
     "StopPropagatedFrom", "StopWhenUnneeded", "SuccessAction", "SuccessActionExitStatus",
     *(f"{kind}{key}" for kind in ("Condition", "Assert") for key in (
