@@ -129,6 +129,10 @@ class Transport:
             self._session = aiohttp.ClientSession(connector=connector, auto_decompress=True, skip_auto_headers=("User-Agent", "Content-Type"))
         return self._session
 
+    def tls_context(self) -> ssl.SSLContext:
+        """That of the next connection."""
+        return self._credentials.context()
+
     async def close(self) -> None:
         session, self._session = self._session, None
         if session is not None:

@@ -8,10 +8,12 @@ Reading other objects goes through the `Lister` the plugin got when it was built
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from kubette.apimachinery import status
+from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.admission.reinvocation import Reinvocation
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 
 
@@ -20,6 +22,35 @@ class Operation(StrEnum):
     update = "UPDATE"
     delete = "DELETE"
     connect = "CONNECT"
+
+
+class Version(NamedTuple):
+    """One of the ways to say the same request."""
+
+    resource: GroupVersionResource
+    kind: GroupVersionKind
+
+
+class Request(Protocol):
+    """Plugins see objects as they are stored; this is for those that show them to others."""
+
+    @property
+    def asked(self) -> Version: ...
+
+    @property
+    def equivalents(self) -> Sequence[Version]: ...
+
+    @property
+    def subresource(self) -> str: ...
+
+    def options(self) -> dict[str, Any] | None:
+        """CreateOptions, UpdateOptions or DeleteOptions."""
+
+    async def shown(self, obj: dict[str, Any] | None, version: Version) -> dict[str, Any] | None:
+        """An object of the attributes in that version; not to be changed."""
+
+    async def taken(self, changed: dict[str, Any], version: Version) -> dict[str, Any]:
+        """The way back: typed, pruned and with its defaults. Raises InternalError."""
 
 
 @dataclass(slots=True)
@@ -41,6 +72,12 @@ class AdmissionAttributes:
     options: dict[str, Any] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)  # become Warning headers of the answer
     record: Callable[[str, str], None] | None = None  # into the audit's annotations; None where the request is not recorded
+    records_bodies: bool = False  # the audit's level is Request or more
+    request: Request = field(init=False, repr=False, compare=False)
+    reinvocations: dict[str, Reinvocation] = field(default_factory=dict)
+
+    def reinvocation(self, plugin: str) -> Reinvocation:
+        return self.reinvocations.setdefault(plugin, Reinvocation())
 
     def warn(self, message: str) -> None:
         """Once each: a write that was overtaken asks again."""
@@ -99,6 +136,12 @@ class Chain:
         self._validating = tuple(p for p in self.plugins if type(p).validate is not Plugin.validate)
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
+        """What a webhook or a policy has added, a container for instance, is shown to every plugin once more."""
+        await self._round(attrs)
+        if attrs.reinvocations and any(one.has_changed for one in attrs.reinvocations.values()):
+            await self._round(attrs)
+
+    async def _round(self, attrs: AdmissionAttributes) -> None:
         for plugin in self._mutating:
             if plugin.handles(attrs):
                 await plugin.admit(attrs)

@@ -134,6 +134,10 @@ class Trail:
         self.annotate(DECISION, "allow" if decision.allowed else "forbid")
         self.annotate(REASON, decision.reason)
 
+    @property
+    def records_bodies(self) -> bool:
+        return self._outcome.level >= Level.REQUEST
+
     def annotate(self, key: str, value: str) -> None:
         self._record.setdefault("annotations", {})[key] = value
 

@@ -14,7 +14,7 @@ from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import cluster_policy
+from kubette.kube_apiserver.verbs import admitted_request, cluster_policy
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
 Object = dict[str, Any]
@@ -26,7 +26,7 @@ def attributes(
 ) -> AdmissionAttributes:
     """What admission is told; the object is in the stored version."""
     stored, info = call.resource.stored, call.info
-    return AdmissionAttributes(
+    attrs = AdmissionAttributes(
         operation,
         stored.group,
         stored.version,
@@ -42,7 +42,10 @@ def attributes(
         options or {},
         call.warnings,
         call.trail.annotate if call.trail is not None else None,
+        call.trail is not None and call.trail.records_bodies,
     )
+    attrs.request = admitted_request.of(call, operation, obj, attrs.options)
+    return attrs
 
 
 def stored_schema(call: Call) -> Schema:

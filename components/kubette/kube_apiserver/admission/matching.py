@@ -1,0 +1,79 @@
+"""Whether a request concerns a webhook or a policy, and what they are told of it."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from kubette.apimachinery import meta, selectors, status
+from kubette.kube_apiserver.admission import rules
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Version
+
+Object = dict[str, Any]
+
+GROUP = "admissionregistration.k8s.io"
+
+
+def is_exempt(attrs: AdmissionAttributes) -> bool:
+    """What configures admission is not subject to it, so that a mistake can always be undone."""
+    return attrs.group == GROUP
+
+
+def by_rules(attrs: AdmissionAttributes, given: Sequence[Object], match_policy: str = "Equivalent") -> Version | None:
+    """The version in which the rules want to see the request; None if they do not. Rules of policies may have `resourceNames`."""
+    request = attrs.request
+    is_namespaced = bool(attrs.namespace) and not _is_about_namespace(attrs)
+
+    def first_of(versions: Sequence[Version]) -> Version | None:
+        for rule in given:
+            if not rule.get("resourceNames") or attrs.name in rule["resourceNames"]:
+                for version in versions:
+                    if rules.covers(rule, attrs.operation, version.resource, request.subresource, is_namespaced=is_namespaced):
+                        return version
+        return None
+
+    return first_of([request.asked]) or (first_of(request.equivalents) if match_policy == "Equivalent" else None)
+
+
+def by_object(attrs: AdmissionAttributes, selector: Object | None) -> bool:
+    """An `objectSelector` selects the object as it is or as it was. The options of a CONNECT cannot have labels."""
+    if not selector:
+        return True
+    wanted = selectors.from_label_selector(selector)
+    return any(one is not None and "metadata" in one and wanted.matches(meta.labels(one)) for one in (attrs.object, attrs.old_object))
+
+
+async def by_namespace(attrs: AdmissionAttributes, selector: Object | None, lister: Lister) -> bool:
+    """A `namespaceSelector` keeps nothing out that is in no namespace, but for namespaces themselves. Raises NotFound."""
+    if not selector or not (attrs.namespace or _is_about_namespace(attrs)):
+        return True
+    if _is_about_namespace(attrs):
+        namespace = attrs.old_object if attrs.subresource or attrs.operation is Operation.delete else attrs.object
+    else:
+        namespace = await lister.get("", "namespaces", "", attrs.namespace)
+    if namespace is None:
+        raise status.not_found("namespaces", attrs.namespace)
+    return selectors.from_label_selector(selector).matches(meta.labels(namespace))
+
+
+def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
+    return attrs.resource == "namespaces" and not attrs.group
+
+
+def admission_request(attrs: AdmissionAttributes, version: Version) -> Object:
+    """The AdmissionRequest, but for `uid`, `object` and `oldObject`."""
+    request, user = attrs.request, attrs.user
+    who = {"username": user.name, "uid": user.uid, "groups": list(user.groups), "extra": {key: list(values) for key, values in user.extra.items()}}
+    told = {
+        "kind": version.kind._asdict(),
+        "resource": version.resource._asdict(),
+        "subResource": request.subresource,
+        "requestKind": request.asked.kind._asdict(),
+        "requestResource": request.asked.resource._asdict(),
+        "requestSubResource": request.subresource,
+        "name": attrs.name,
+        "namespace": attrs.name if _is_about_namespace(attrs) else attrs.namespace,
+        "operation": attrs.operation.value,
+        "userInfo": {name: value for name, value in who.items() if value},
+        "dryRun": attrs.dry_run,
+        "options": request.options(),
+    }
+    return {name: value for name, value in told.items() if value != ""}

@@ -1,0 +1,37 @@
+"""Pure: who is asked a second time, because the object has changed since he saw it. There is no third."""
+
+from collections.abc import Hashable
+from dataclasses import dataclass, field
+from typing import Any
+
+from kubette.apimachinery.validation import copy
+
+
+@dataclass(slots=True)
+class Reinvocation:
+    """Of one plugin, about its webhooks or policies, during one admission."""
+
+    has_changed: bool = False  # then the whole chain has a second round
+    round: int = -1
+    _willing: set[Hashable] = field(default_factory=set)
+    _due: set[Hashable] = field(default_factory=set)
+    _left: Any = None
+
+    def begin(self, obj: Any) -> None:
+        """The plugin's turn has come; others may have changed what it left."""
+        self.round += 1
+        if self.round and obj != self._left:
+            self._due |= self._willing
+
+    def is_due(self, who: Hashable) -> bool:
+        return not self.round or who in self._due
+
+    def invoked(self, who: Hashable, *, changed: bool, if_needed: bool) -> None:
+        if changed:
+            self.has_changed = True
+            self._due |= self._willing
+        if if_needed:
+            self._willing.add(who)
+
+    def end(self, obj: Any) -> None:
+        self._left = copy(obj) if self._willing else None

@@ -1,0 +1,143 @@
+"""Whole exchanges with the servers that extend this one, over connections that are kept; failures in the words of Go's net/http."""
+
+import asyncio
+import base64
+import contextlib
+import ssl
+import urllib.parse
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import aiohttp
+
+from kubette.client.kubeconfig import ClientConfig
+from kubette.client.transport import Transport, TransportError
+from kubette.component_base import tls, tls_words
+from kubette.component_base.run import StartupError
+
+POOLS_MAX = 200  # upstream's cache of clients; beyond it the one that was not used for longest is closed
+BODY_BYTES_MAX = 256 << 20  # a converted list may be long
+NOT_PEM = "unable to load root certificates: unable to parse bytes as PEM block"
+_NAME_MISMATCH, _ADDRESS_MISMATCH = 62, 64  # X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH
+
+
+class Unreachable(Exception):
+    """No answer came."""
+
+
+class BadCredentials(Exception):
+    """Certificates cannot be used: nothing was dialled."""
+
+
+class Reply(NamedTuple):
+    code: int
+    content_type: str
+    body: bytes
+
+
+def authorities(ca_bundle: str | None) -> str:
+    """The PEM text of a `caBundle`. OpenSSL takes only ASCII; what else there may be stands between the certificates."""
+    return base64.b64decode(ca_bundle or "").decode("latin-1").encode("ascii", "replace").decode()
+
+
+@dataclass(slots=True)
+class _Pool:
+    transport: Transport
+    users: int = 0
+
+
+class Connections:
+    """A pool for each server and way of trusting it."""
+
+    def __init__(self, user_agent: str) -> None:
+        self._user_agent = user_agent
+        self._pools: dict[ClientConfig, _Pool] = {}  # the one used last at the end
+
+    def _pool(self, server: ClientConfig) -> _Pool:
+        pool = self._pools[server] = self._pools.pop(server, None) or _Pool(Transport(server, self._user_agent))
+        return pool
+
+    def context(self, server: ClientConfig) -> ssl.SSLContext:
+        """It verifies as Go does: any certificate of the bundle is an authority, and a common name is no name. Raises BadCredentials."""
+        try:
+            context = self._pool(server).transport.tls_context()
+        except StartupError as error:
+            raise BadCredentials(str(error)) from error
+        except ssl.SSLError as error:
+            raise BadCredentials(NOT_PEM) from error
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.hostname_checks_common_name = False
+        return context
+
+    async def ask(self, server: ClientConfig, target: str, headers: Mapping[str, str], timeout_s: float, body: bytes | None = None) -> Reply:
+        """A POST of `body`, without one a GET. Raises BadCredentials, Unreachable."""
+        pool = self._pool(server)
+        pool.users += 1
+        try:
+            await self._trim()
+            self.context(server)
+            async with asyncio.timeout(timeout_s):
+                return await _exchange(pool.transport, target, headers, body)
+        except TimeoutError:
+            raise Unreachable("context deadline exceeded") from None
+        finally:
+            pool.users -= 1
+
+    async def _trim(self) -> None:
+        while len(self._pools) > POOLS_MAX and (idle := next((key for key, pool in self._pools.items() if not pool.users), None)):
+            await self._pools.pop(idle).transport.close()
+
+    async def close(self) -> None:
+        while self._pools:
+            await self._pools.popitem()[1].transport.close()
+
+
+async def _exchange(transport: Transport, target: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
+    try:
+        async with await transport.send("GET" if body is None else "POST", target, (), body, headers, timeout_s=None) as response:
+            data = bytearray()
+            async for piece in response.content.iter_any():
+                data += piece
+                if len(data) > BODY_BYTES_MAX:
+                    raise Unreachable(f"the response is larger than {BODY_BYTES_MAX} bytes")
+            return Reply(response.status, response.headers.get("Content-Type", "").partition(";")[0].strip(), bytes(data))
+    except TransportError as error:
+        raise Unreachable(await _explain(transport, error.__cause__ or error)) from error
+    except (aiohttp.ClientError, ConnectionError) as error:
+        raise Unreachable("unexpected EOF") from error
+    except ValueError as error:  # a URL that Go can parse and the library cannot
+        raise Unreachable(str(error)) from error
+
+
+async def _explain(transport: Transport, error: BaseException) -> str:
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        code = getattr(error.certificate_error, "verify_code", 0)
+        if code in (_NAME_MISMATCH, _ADDRESS_MISMATCH):
+            with contextlib.suppress(OSError, ValueError):
+                return "tls: failed to verify certificate: x509: " + await _wrong_name(transport.config, is_address=code == _ADDRESS_MISMATCH)
+    elif isinstance(error, aiohttp.ClientConnectorSSLError) and isinstance(error.os_error, ssl.SSLError):
+        if error.os_error.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
+            return "http: server gave HTTP response to HTTPS client"
+        return tls_words.handshake_failure(error.os_error)
+    return transport.describe(error)
+
+
+async def _wrong_name(server: ClientConfig, *, is_address: bool) -> str:
+    """Go says which names the certificate has. OpenSSL does not hand out one that it refuses, so another handshake looks at it; nothing is sent."""
+    from cryptography import x509
+
+    place = urllib.parse.urlsplit(server.server)
+    wanted = server.tls_server_name or place.hostname
+    _, writer = await asyncio.open_connection(place.hostname, place.port, ssl=tls.client_context(verify=False), server_hostname=wanted)
+    shown = writer.get_extra_info("ssl_object").getpeercert(True)
+    writer.transport.abort()
+    certificate = x509.load_der_x509_certificate(shown)
+    alternatives = [name for one in certificate.extensions if isinstance(one.value, x509.SubjectAlternativeName) for name in one.value]
+    if names := [str(name.value) for name in alternatives if isinstance(name, x509.IPAddress if is_address else x509.DNSName)]:
+        return f"certificate is valid for {', '.join(names)}, not {wanted}"
+    if is_address:
+        return f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
+    if not alternatives and any(one.value == wanted for one in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)):
+        return "certificate relies on legacy Common Name field, use SANs instead"
+    return f"certificate is not valid for any names, but wanted to match {wanted}"

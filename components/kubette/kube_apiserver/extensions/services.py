@@ -1,0 +1,76 @@
+"""Where the Service of a webhook or of an aggregated API is to be dialled (upstream's ServiceResolver).
+
+Always at one of its endpoints, so that this machine needs neither kube-proxy nor the cluster's DNS; upstream does so with
+--enable-aggregator-routing. Without that flag a Service that nothing stands behind fails as its cluster IP would.
+"""
+
+import random
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import meta
+from kubette.kube_apiserver.admission.interfaces import Lister
+
+Object = dict[str, Any]
+
+
+class Unresolved(Exception):
+    """There is nothing to dial; the text is upstream's."""
+
+
+class Address(NamedTuple):
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+def name_of(reference: Object) -> Address:
+    """As the cluster's DNS calls what a ServiceReference names; its certificate must say so."""
+    return Address(f"{reference['name']}.{reference['namespace']}.svc", reference.get("port") or 443)
+
+
+def port_name(service: Object, port: int) -> str | None:
+    """None if the Service has no such port."""
+    return next((one.get("name") or "" for one in service["spec"].get("ports") or () if one.get("port") == port), None)
+
+
+def ready_addresses(slices: list[Object], name_of_port: str) -> list[Address]:
+    return [
+        Address(endpoint["addresses"][0], port["port"])
+        for one in slices
+        for port in one.get("ports") or ()
+        if (port.get("name") or "") == name_of_port and port.get("port")
+        for endpoint in one.get("endpoints") or ()
+        if (endpoint.get("conditions") or {}).get("ready") is not False
+    ]
+
+
+class Resolver:
+    def __init__(self, lister: Lister, rng: random.Random, *, routes_to_endpoints: bool) -> None:
+        self._lister, self._rng, self._routes_to_endpoints = lister, rng, routes_to_endpoints
+
+    async def service(self, reference: Object) -> Object | None:
+        return await self._lister.get("", "services", reference["namespace"], reference["name"])
+
+    async def slices(self, reference: Object) -> list[Object]:
+        found = await self._lister.list("discovery.k8s.io", "endpointslices", reference["namespace"])
+        return [one for one in found if meta.labels(one).get("kubernetes.io/service-name") == reference["name"]]
+
+    async def resolve(self, reference: Object) -> Address:
+        """Raises Unresolved."""
+        name, port = reference["name"], name_of(reference).port
+        service = await self.service(reference)
+        if service is None:
+            raise Unresolved(f'service "{name}" not found')
+        spec = service["spec"]
+        if spec.get("type") == "ExternalName":
+            return Address(spec["externalName"], port)
+        called = port_name(service, port)
+        if called is None:
+            raise Unresolved(f'no service port {port} found for service "{name}"')
+        if ready := ready_addresses(await self.slices(reference), called):
+            return self._rng.choice(ready)
+        if self._routes_to_endpoints or spec["clusterIP"] == "None":
+            raise Unresolved(f'no endpoints available for service "{name}"')
+        raise Unresolved(f"dial tcp {Address(spec['clusterIP'], port)}: connect: connection refused")

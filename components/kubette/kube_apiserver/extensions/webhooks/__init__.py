@@ -1,0 +1,1 @@
+"""Servers that the API server asks by HTTPS: for admission and for conversion."""

@@ -1,0 +1,104 @@
+"""Posts a review to the server that a `clientConfig` names, by Service or URL (upstream's util/webhook.ClientManager)."""
+
+import math
+import urllib.parse
+from dataclasses import replace
+from typing import Any
+
+import orjson
+
+from kubette.apimachinery import codec, field_errors
+from kubette.kube_apiserver.extensions import connections, services
+from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Reply, Unreachable
+from kubette.kube_apiserver.extensions.services import Address, Resolver, Unresolved
+from kubette.kube_apiserver.extensions.webhooks.credentials import ANONYMOUS, Credentials
+
+Object = dict[str, Any]
+
+HEADERS = {"Content-Type": "application/json", "Accept": "application/json, */*"}
+SHOWN_BYTES_MAX = 2048
+# What client-go makes of a code that comes without a Status.
+_REFUSALS = {
+    400: "the server rejected our request for an unknown reason",
+    401: "the server has asked for the client to provide credentials",
+    404: "the server could not find the requested resource",
+    405: "the server does not allow this method on the requested resource",
+    409: "the server reported a conflict",
+    422: "the server rejected our request due to an error in our request",
+    429: "the server has received too many requests and has asked us to try again later",
+    503: "the server is currently unable to handle the request",
+    504: "the server was unable to return a response in the time allotted, but may still be processing the request",
+}
+
+
+class WebhookError(Exception):
+    """No review came back; the text is client-go's."""
+
+    def __init__(self, message: str, code: int = 503) -> None:
+        super().__init__(message)
+        self.code = code
+
+
+class UnusableClientConfig(WebhookError):
+    """Nothing was dialled."""
+
+
+class WebhookClient:
+    def __init__(self, resolver: Resolver) -> None:
+        self._resolver = resolver
+        self.connections = Connections("kube-apiserver-admission")
+
+    async def post(self, client_config: Object, review: Object, timeout_s: float = 30.0, credentials: Credentials | None = None) -> Object:
+        """The decoded answer; what it holds is for the caller to check. Raises WebhookError."""
+        service = client_config.get("service")
+        name, origin, path = _destination(client_config)
+        target = f"{path or '/'}?timeout={math.ceil(timeout_s)}s"
+        identity = credentials.towards(name) if credentials is not None else ANONYMOUS
+        trusted = connections.authorities(client_config.get("caBundle"))
+        if trusted and "-----BEGIN" not in trusted:
+            raise UnusableClientConfig(connections.NOT_PEM, 500)
+        try:
+            address = await self._resolver.resolve(service) if service else name
+            server = replace(identity.config, server=f"https://{address}", tls_server_name=name.host, ca_data=trusted)
+            reply = await self.connections.ask(server, target, {**HEADERS, **identity.headers, "Host": origin}, timeout_s, orjson.dumps(review))
+        except BadCredentials as error:
+            raise UnusableClientConfig(str(error), 500) from error
+        except (Unresolved, Unreachable) as error:
+            raise WebhookError(f'Post "https://{origin}{target}": {error}') from error
+        return decode(reply)
+
+
+def _destination(client_config: Object) -> tuple[Address, str, str]:
+    """The server, how its URL spells it, and the path."""
+    if service := client_config.get("service"):
+        name = services.name_of(service)
+        return name, str(name), (service.get("path") or "").rstrip("/")
+    try:
+        url = urllib.parse.urlsplit(client_config["url"])
+        return Address(url.hostname or "", url.port or 443), url.netloc, urllib.parse.quote(url.path.rstrip("/"), safe="/%$&+,:;=@")
+    except ValueError as error:
+        raise UnusableClientConfig(f"Unparsable URL: {error}", 500) from error
+
+
+def decode(reply: Reply) -> Object:
+    """Raises WebhookError."""
+    if not 200 <= reply.code <= 206:
+        raise WebhookError(_refusal(reply), reply.code)
+    if not reply.body:
+        raise WebhookError(f"0-length response with status code: {reply.code} and content type: {reply.content_type or codec.JSON}")
+    try:
+        return codec.decode_object(reply.body).obj
+    except codec.CodecError as error:
+        raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from error
+
+
+def _refusal(reply: Reply) -> str:
+    is_text = not reply.content_type or reply.content_type.startswith("text/")
+    said = reply.body[:SHOWN_BYTES_MAX].decode(errors="replace").strip() if is_text else "unknown"
+    if reply.code in _REFUSALS:
+        return _REFUSALS[reply.code]
+    if reply.code in (403, 406, 415):
+        return said
+    if reply.code >= 500:
+        return f"an error on the server ({field_errors.show(said)}) has prevented the request from succeeding"
+    return f"the server responded with the status code {reply.code} but did not return more information"

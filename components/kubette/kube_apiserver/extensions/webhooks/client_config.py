@@ -1,0 +1,75 @@
+"""Pure: defaults and validation of a `clientConfig`, the way to a webhook."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_FORM = "; desired format: https://host[/path]"
+# RFC 3986, appendix B.
+_URL = r"(?s)(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:(?P<user>[^/?#]*)@)?(?P<host>[^/?#]*))?(?P<path>[^?#]*)\??(?P<query>[^#]*)#?(?P<fragment>.*)"
+
+
+def default(config: Object) -> None:
+    if config.get("service") is not None:
+        config["service"].setdefault("port", 443)
+
+
+def validate(config: Object, path: str) -> Errors:
+    url, service = config.get("url"), config.get("service")
+    if (url is None) == (service is None):
+        return [field_errors.required(path, "exactly one of url or service is required")]
+    return _service(service, child(path, "service")) if service is not None else _url(config["url"], child(path, "url"))
+
+
+def _url(url: str, path: str) -> Errors:
+    parts = re.fullmatch(_URL, url)
+    assert parts is not None, "every part may be empty"
+    if why := _unparsable(parts):
+        return [field_errors.required(path, f"url must be a valid URL: parse {field_errors.show(url.partition('#')[0])}: {why}{_FORM}")]
+    scheme = (parts["scheme"] or "").lower()
+    faults = (
+        (scheme != "https", scheme, "'https' is the only allowed URL scheme" + _FORM),
+        (not parts["host"], "", "host must be specified" + _FORM),
+        (parts["user"] is not None, parts["user"], "user information is not permitted in the URL"),
+        (parts["fragment"], parts["fragment"], "fragments are not permitted in the URL"),
+        (parts["query"], parts["query"], "query parameters are not permitted in the URL"),
+    )
+    return [field_errors.invalid(path, value, text) for applies, value, text in faults if applies]
+
+
+def _unparsable(parts: re.Match[str]) -> str:
+    """Why Go's url.Parse refuses it, if it does."""
+    host = parts["host"] or ""
+    if re.search(r"[\x00-\x1f\x7f]", parts.string):
+        return "net/url: invalid control character in URL"
+    if parts.string.startswith(":"):
+        return "missing protocol scheme"
+    if not parts["scheme"] and ":" in parts["path"].partition("/")[0]:
+        return "first path segment in URL cannot contain colon"
+    if host.startswith("[") and "]" not in host:
+        return "missing ']' in host"
+    _, colon, port = host.rpartition("]")[2].rpartition(":")
+    if colon and not re.fullmatch("[0-9]*", port):
+        return f"invalid port {field_errors.show(colon + port)} after host"
+    if odd := re.search(r"[ \\^`{|}]", host):
+        return f"invalid character {field_errors.show(odd[0])} in host name"
+    if odd := re.search(r"%(?![0-9A-Fa-f]{2}).{0,2}", host + parts["path"]):
+        return f"invalid URL escape {field_errors.show(odd[0])}"
+    return ""
+
+
+def _service(service: Object, path: str) -> Errors:
+    errors = [field_errors.required(child(path, name)) for name in ("name", "namespace") if not service.get(name)]
+    port, given = service.get("port", 443), service.get("path") or "/"
+    errors += [field_errors.invalid(child(path, "port"), port, f"port is not valid: {text}") for text in names.port_number(port)]
+    if given == "/":
+        return errors
+    texts = [] if given.startswith("/") else ["must start with a '/'"]
+    for index, step in enumerate(given[1:].removesuffix("/").split("/")):
+        texts += [f"segment[{index}]: {text}" for text in names.dns1123_subdomain(step)] if step else [f"segment[{index}] may not be empty"]
+    return errors + [field_errors.invalid(child(path, "path"), given, text) for text in texts]

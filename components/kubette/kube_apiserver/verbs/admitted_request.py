@@ -1,0 +1,77 @@
+"""A request as webhooks and policies see it: in the version that the client spoke, or in the one that they ask for."""
+
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import gvk, status, validation
+from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
+from kubette.kube_apiserver.admission.interfaces import Operation, Version
+from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.resources import Resource
+
+Object = dict[str, Any]
+
+
+@dataclass(slots=True)
+class AdmittedRequest:
+    """`admission.interfaces.Request`. `body_kind` is that of a subresource which has its own: Scale, Eviction, PodExecOptions."""
+
+    call: Call
+    operation: Operation
+    delete_options: Object
+    body_kind: GroupVersionKind | None
+
+    @property
+    def subresource(self) -> str:
+        return self.call.info.subresource
+
+    @property
+    def asked(self) -> Version:
+        return self._version_of(self.call.resource)
+
+    @property
+    def equivalents(self) -> list[Version]:
+        return [self._version_of(one) for one in self._resources() if one is not self.call.resource]
+
+    def _resources(self) -> list[Resource]:
+        own = self.call.resource
+        return [one for one in self.call.core.resources if one.store is own.store] if own.store is not None else [own]
+
+    def _version_of(self, resource: Resource) -> Version:
+        kind = resource.kind
+        path = GroupVersionResource(kind.group, kind.version, self.call.info.resource)
+        return Version(path, self.body_kind or GroupVersionKind(kind.group, kind.version, kind.kind))
+
+    def _resource_of(self, version: Version) -> Resource:
+        return self.call.resource if version == self.asked else next(one for one in self._resources() if self._version_of(one) == version)
+
+    def options(self) -> Object | None:
+        if self.operation is Operation.connect:
+            return None
+        head = {"kind": f"{self.operation.capitalize()}Options", "apiVersion": "meta.k8s.io/v1"}
+        if self.operation is Operation.delete:
+            return self.delete_options | head
+        given = {name: value for name in ("dryRun", "fieldManager", "fieldValidation") if (value := self.call.query.get(name))}
+        return head | {name: [value] if name == "dryRun" else value for name, value in given.items()}
+
+    async def shown(self, obj: Object | None, version: Version) -> Object | None:
+        return obj if obj is None or self.body_kind is not None else self._resource_of(version).to_served(obj)
+
+    async def taken(self, changed: Object, version: Version) -> Object:
+        resource, kind = self._resource_of(version), version.kind
+        schema = resource.schema if self.body_kind is None else self.call.core.resources.schemas.for_gvk(*kind)
+        changed["apiVersion"], changed["kind"] = kind.api_version, kind.kind
+        try:
+            if schema is not None:
+                validation.conform(changed, schema)
+        except validation.DecodeError as error:
+            raise status.internal(str(error)) from None
+        if self.body_kind is None:
+            changed = resource.to_stored(changed)
+            resource.strategy.default(changed)
+        return changed
+
+
+def of(call: Call, operation: Operation, obj: Object | None, delete_options: Object) -> AdmittedRequest:
+    is_other = obj is not None and obj.get("kind") not in (None, call.resource.kind.kind)
+    return AdmittedRequest(call, operation, delete_options, gvk.of(obj) if obj is not None and is_other else None)
