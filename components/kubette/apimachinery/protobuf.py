@@ -1,11 +1,12 @@
 """Pure: Kubernetes' Protobuf bodies read as the JSON objects they stand for (apimachinery's `runtime/serializer/protobuf`).
 
-kubectl from v1.37 on sends its typed requests this way and does not ask again in JSON. The body is `k8s\\0` and a `runtime.Unknown` whose `raw` is the message of the
-kind. Only decoding is needed: every client also accepts JSON answers. Field numbers and JSON names are in `protobuf_fields.json`, made by `protobuf_table`.
+Clients send them, and upstream's API server stores them in etcd. A body is `k8s\\0` and a `runtime.Unknown` whose `raw` is the message of the kind.
+Field numbers and JSON names are in `protobuf_fields.json`, made by `protobuf_table`. The other direction is `protobuf_encoding`.
 Unknown fields are skipped, as Protobuf wants.
 """
 
 import base64
+import functools
 import struct
 from collections.abc import Iterator
 from importlib import resources
@@ -18,6 +19,9 @@ from kubette.apimachinery import timestamps
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\0"
 DEPTH_MAX = 100
+JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps"
+# Kinds that belong to no group, or to all.
+_META_KINDS = frozenset({"APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "PartialObjectMetadata", "Status"})
 
 Object = dict[str, Any]
 Fields = dict[int, tuple[str, str, str, str]]
@@ -76,25 +80,40 @@ def _text(value: int | bytes) -> str:
 
 
 def message_of(api_version: str, kind: str) -> str:
-    """`apps/v1`, `Deployment` → `apps/v1.Deployment`; group domains are not in package names, the core group is `core`."""
+    """`apps/v1`, `Deployment` → `apps/v1.Deployment`; the domains of Kubernetes' own groups are not in package names, the core group is `core`."""
     group, _, version = api_version.rpartition("/")
-    if kind == "DeleteOptions":
-        return "meta/v1.DeleteOptions"
-    return f"{group.partition('.')[0] or 'core'}/{version}.{kind}"
+    if (group, kind) == ("meta.k8s.io", "PartialObjectMetadataList"):
+        return f"meta/{version}.{kind}"
+    if kind == "DeleteOptions" or (kind in _META_KINDS and group in ("", "meta.k8s.io")):
+        return f"meta/v1.{kind}"
+    package = group.partition(".")[0] if group.endswith(".k8s.io") else group or "core"
+    return f"{package}/{version}.{kind}"
+
+
+@functools.cache
+def messages() -> dict[str, Fields]:
+    """The table, read when the first message needs it."""
+    table = orjson.loads(resources.files("kubette.apimachinery").joinpath("protobuf_fields.json").read_bytes())
+    return {
+        name: {number: (json_name, code, reference, flags) for number, json_name, code, reference, flags in fields} for name, fields in table.items()
+    }
+
+
+def wraps_list(name: str) -> bool:
+    """Whether the message only stands where Protobuf allows no list: in JSON it is the list itself."""
+    fields = messages().get(name, {})
+    return len(fields) == 1 and "w" in next(iter(fields.values()))[3]
 
 
 class Decoder:
-    """Holds the table; load it when the first such body comes."""
+    """Reads by a table of messages."""
 
-    def __init__(self, table: dict[str, list[list[Any]]]) -> None:
-        self._messages: dict[str, Fields] = {
-            name: {number: (json_name, code, reference, flags) for number, json_name, code, reference, flags in fields}
-            for name, fields in table.items()
-        }
+    def __init__(self, table: dict[str, Fields]) -> None:
+        self._messages = table
 
     @classmethod
     def load(cls) -> "Decoder":
-        return cls(orjson.loads(resources.files("kubette.apimachinery").joinpath("protobuf_fields.json").read_bytes()))
+        return cls(messages())
 
     def decode(self, body: bytes, api_version: str = "", kind: str = "") -> Object:
         """The object of a body; what it does not say of itself is taken from the arguments. Raises ProtobufError."""
@@ -158,7 +177,7 @@ class Decoder:
                 key = _text(part)
             elif number == 2:
                 value = self._value(code, below, part, depth)
-        if value is None:
+        if value is None and below not in OWN_FORMS:
             value = {"s": "", "y": "", "i": 0, "b": False, "m": {}}.get(code)
         return key, value
 
@@ -175,27 +194,46 @@ class Decoder:
         if code == "y":
             return base64.b64encode(raw).decode()
         if code == "d":
-            return struct.unpack("<d", raw)[0]
+            return _double(raw)
+        if reference in _SCHEMA_UNIONS:
+            return self._schema_or(reference.removeprefix(f"{JSON_SCHEMA}Or"), raw, depth)
         special = _SPECIAL.get(reference)
         if special is not None:
             return special(raw)
         value = self._message(reference, raw, depth + 1)
-        # A wrapped list (`items` alone, without a name) is the list itself.
-        return value.get("", []) if self._wraps(reference) else value
+        return value.get("", []) if wraps_list(reference) else value
 
-    def _wraps(self, name: str) -> bool:
-        fields = self._messages.get(name, {})
-        return len(fields) == 1 and "w" in next(iter(fields.values()))[3]
+    def _schema_or(self, other: str, raw: bytes, depth: int) -> Any:
+        """A place in a JSON schema that holds a schema, or else a boolean, schemas or names."""
+        parts = list(fields_of(raw))
+        first, second = ([value for number, value in parts if number == wanted] for wanted in (1, 2))
+        schema, rest = (second, first) if other == "Bool" else (first, second)
+        if schema:
+            return self._value("m", JSON_SCHEMA, schema[-1], depth)
+        if other == "Bool":
+            return any(rest)
+        return [self._value("m" if other == "Array" else "s", JSON_SCHEMA, one, depth) for one in rest]
+
+
+def _double(raw: bytes) -> float | int:
+    if len(raw) != 8:
+        raise ProtobufError("proto: wrong wireType")
+    value: float = struct.unpack("<d", raw)[0]
+    return int(value) if value.is_integer() and abs(value) < 2**63 else value
 
 
 def _time(raw: bytes) -> str | None:
     parts = {n: v for n, v in fields_of(raw) if isinstance(v, int)}
-    return timestamps.format_time(_signed(parts.get(1, 0))) if parts else None
+    try:
+        return timestamps.format_time(_signed(parts.get(1, 0))) if parts else None
+    except (ValueError, OverflowError, OSError) as error:
+        raise ProtobufError("proto: year outside of range [0,9999]") from error
 
 
 def _micro_time(raw: bytes) -> str | None:
-    parts = {n: v for n, v in fields_of(raw) if isinstance(v, int)}
-    return timestamps.format_micro_time(_signed(parts.get(1, 0)) + parts.get(2, 0) / 1e9) if parts else None
+    whole = _time(raw)
+    nanos = next((value for number, value in fields_of(raw) if number == 2 and isinstance(value, int)), 0)
+    return whole and f"{whole[:-1]}.{nanos // 1000 % 1_000_000:06}Z"
 
 
 def _quantity(raw: bytes) -> str:
@@ -218,17 +256,14 @@ def _json(raw: bytes) -> Any:
         raise ProtobufError("embedded JSON is invalid") from error
 
 
-def _duration(raw: bytes) -> str:
-    nanos = next((_signed(value) for number, value in fields_of(raw) if number == 1 and isinstance(value, int)), 0)
-    return f"{nanos / 1e9:g}s"
-
-
 _SPECIAL = {
     "meta/v1.Time": _time,
     "meta/v1.MicroTime": _micro_time,
-    "meta/v1.Duration": _duration,
     "meta/v1.FieldsV1": _json,
     "resource.Quantity": _quantity,
     "intstr.IntOrString": _int_or_string,
     "runtime.RawExtension": _json,
+    "apiextensions/v1.JSON": _json,
 }
+_SCHEMA_UNIONS = frozenset(f"{JSON_SCHEMA}Or{other}" for other in ("Array", "Bool", "StringArray"))
+OWN_FORMS = frozenset({*_SPECIAL, *_SCHEMA_UNIONS})  # messages that are no objects of their fields in JSON

@@ -1,10 +1,11 @@
-"""Makes `protobuf_fields.json`, the facts that decoding a Protobuf body needs, from the struct tags of upstream's Go types.
+"""Makes `protobuf_fields.json`, the facts that reading and writing Protobuf need, from the struct tags of upstream's Go types.
 
-Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table API_DIR APIMACHINERY_DIR > protobuf_fields.json`, where
-the directories are working trees of kubernetes/api and kubernetes/apimachinery.
+Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... > protobuf_fields.json`, with a folder for each
+release, the newest first, that holds working trees of `api`, `apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io`
+does). Upstream gives no number of a field twice, so one table serves all releases.
 
 A message is a list of fields `[number, json name ("" when inlined), code, reference, flags]`. Codes: s string, y bytes, i integer, b boolean, d double,
-m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its zero value is not written in JSON.
+m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its zero value is not written in JSON, w the only field of a message that stands for a list.
 """
 
 import json
@@ -13,19 +14,18 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-_FIELD = re.compile(r'^\s+(?:(\w+)\s+)?([\w.*\[\]]+)\s+`json:"([^"]*)".*?protobuf:"(\w+),(\d+),(\w+)')
-_STRUCT = re.compile(r"^type (\w+) struct \{")
+from kubette.apimachinery.protobuf import OWN_FORMS
+
+_FIELD = re.compile(r'^\s+(?:(\w+)\s+)?([\w.*\[\]]+)\s+`(?=.*json:"([^"]*)").*?protobuf:"(\w+),(\d+)')
+_STRUCT = re.compile(r"^type (\w+) struct ?\{")
 _NAMED = re.compile(r"^type (\w+) =? ?([\w.*\[\]]+)\s*(?://.*)?$")
+_WRAPPED = re.compile(r"\+protobuf\.nullable=true\n(?://.*\n)*type (\w+) \[\]")
 _IMPORT = re.compile(r'^\s+(?:(\w+) )?"(k8s\.io/[^"]+)"')
-_SPECIAL = {
-    "meta/v1.Time",
-    "meta/v1.MicroTime",
-    "meta/v1.Duration",
-    "meta/v1.FieldsV1",
-    "resource.Quantity",
-    "intstr.IntOrString",
-    "runtime.RawExtension",
-}
+# Beside the stable versions: those that a release serves, stores objects in, or takes fields from.
+_UNSTABLE = (
+    *("admissionregistration/v1alpha1", "admissionregistration/v1beta1", "certificates/v1beta1", "flowcontrol/v1beta3"),
+    *("networking/v1beta1", "resource/v1beta2", "scheduling/v1alpha3", "storage/v1beta1", "storagemigration/v1beta1"),
+)
 
 Field = tuple[int, str, str, str, str]
 
@@ -44,6 +44,7 @@ class Source:
         self.imports: dict[str, str] = {}
         self.structs: dict[str, list[str]] = {}
         self.named: dict[str, str] = {}
+        self.wrapped = {name for text in texts for name in _WRAPPED.findall(text)}
         for text in texts:
             self._read(text)
 
@@ -74,7 +75,7 @@ class Table:
         for package, source in sorted(self._sources.items()):
             for name, lines in sorted(source.structs.items()):
                 fields = list(self._fields(source, lines))
-                if fields:
+                if fields and f"{package}.{name}" not in OWN_FORMS:
                     self.messages[f"{package}.{name}"] = fields
         return self.messages
 
@@ -83,10 +84,12 @@ class Table:
             matched = _FIELD.match(line)
             if matched is None:
                 continue
-            go_name, go_type, tag, wire, number, label = matched.groups()
+            go_name, go_type, tag, wire, number = matched.groups()
+            if go_type.endswith("TypeMeta"):
+                continue
             name, _, rest = tag.partition(",")
             inline = "inline" in rest or (not name and go_name is None)
-            code, reference, repeated = self._type(source, go_type.lstrip("*"), wire, label)
+            code, reference, repeated = self._type(source, go_type.lstrip("*"), wire)
             zero = "z" if "omit" in rest and not go_type.startswith("*") else ""
             yield int(number), "" if inline else name, code, reference, ("r" if repeated else "") + zero
 
@@ -95,45 +98,61 @@ class Table:
         package = source.imports.get(alias, alias) if dot else source.package
         return self._sources.get(package), f"{package}.{name}"
 
-    def _type(self, source: Source, go_type: str, wire: str, label: str) -> tuple[str, str, bool]:
+    def _type(self, source: Source, go_type: str, wire: str) -> tuple[str, str, bool]:
         """(code, reference, repeated)."""
         if go_type == "[]byte":
             return "y", "", False
         if go_type.startswith("[]"):
-            code, reference, _ = self._type(source, go_type[2:].lstrip("*"), wire, "opt")
+            code, reference, _ = self._type(source, go_type[2:].lstrip("*"), wire)
             return code, reference, True
         if go_type.startswith("map["):
             value = go_type[go_type.index("]") + 1 :]
-            code, reference, _ = self._type(source, value.lstrip("*"), "varint" if value in ("bool", "int32", "int64") else "bytes", "opt")
+            code, reference, _ = self._type(source, value.lstrip("*"), "varint" if value in ("bool", "int32", "int64") else "bytes")
             return "M", f"{code}:{reference}", False
         owner, qualified = self._resolve(source, go_type)
         name = qualified.rpartition(".")[2]
-        if qualified in _SPECIAL or (owner is not None and name in owner.structs):
+        if qualified in OWN_FORMS or (owner is not None and name in owner.structs):
             return "m", qualified, False
         if owner is not None and name in owner.named:
             below = owner.named[name]
-            if below.startswith("[]") and below != "[]byte" and label == "opt":
+            if below.startswith("[]") and name in owner.wrapped:
                 # A named slice where the wire has one value: wrapped in a message with the field `items`.
-                code, reference, _ = self._type(owner, below[2:].lstrip("*"), "bytes", "opt")
+                code, reference, _ = self._type(owner, below[2:].lstrip("*"), "bytes")
                 self.messages[qualified] = [(1, "", code, reference, "rw")]
                 return "m", qualified, False
-            return self._type(owner, below.lstrip("*"), wire, label)
+            return self._type(owner, below.lstrip("*"), wire)
         # The Go type decides: some tags name a wire type that the generated code does not use.
         scalars = {"bool": "b", "int32": "i", "int64": "i", "int": "i", "uint32": "i", "uint8": "i", "float64": "d", "string": "s"}
         return scalars.get(go_type, "i" if wire == "varint" else "s"), "", False
 
 
-def read_tree(api: Path, machinery: Path) -> dict[str, Source]:
-    """The packages of stable versions, and those of apimachinery they use."""
-    sources: dict[str, Source] = {}
-    for path in sorted(api.glob("*/v[0-9]/types.go")):
-        package = "/".join(path.parts[-3:-1])
-        sources[package] = Source(package, [one.read_text() for one in sorted(path.parent.glob("*types.go"))])
-    meta = machinery / "pkg/apis/meta/v1"
-    sources["meta/v1"] = Source("meta/v1", [(meta / name).read_text() for name in ("types.go",)])
+def read_release(root: Path) -> dict[str, Source]:
+    """Its packages of kinds, and those of apimachinery that they use."""
+    folders = [
+        *root.glob("api/*/v[0-9]"),
+        *(root / "api" / package for package in _UNSTABLE),
+        *root.glob("apimachinery/pkg/apis/meta/v1*"),
+        root / "apiextensions-apiserver/pkg/apis/apiextensions/v1",
+        root / "kube-aggregator/pkg/apis/apiregistration/v1",
+    ]
+    sources = {}
+    for folder in folders:
+        files = [one for pattern in ("*types.go", "types_jsonschema.go", "group_version.go") for one in sorted(folder.glob(pattern))]
+        package = package_of(str(folder))
+        sources[package] = Source(package, [one.read_text() for one in files])
     return sources
 
 
+def merged(tables: list[dict[str, list[Field]]]) -> dict[str, list[Field]]:
+    """The first table, with the messages and fields that only the others still have."""
+    messages: dict[str, list[Field]] = {}
+    for table in tables:
+        for name, fields in table.items():
+            known = messages.setdefault(name, [])
+            known += [field for field in fields if all(field[0] != other[0] for other in known)]
+    return messages
+
+
 if __name__ == "__main__":
-    built = Table(read_tree(Path(sys.argv[1]), Path(sys.argv[2]))).build()
+    built = merged([Table(read_release(Path(root))).build() for root in sys.argv[1:]])
     sys.stdout.write("{\n" + ",\n".join(f"{json.dumps(k)}:{json.dumps(v, separators=(',', ':'))}" for k, v in sorted(built.items())) + "\n}\n")

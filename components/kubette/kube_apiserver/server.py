@@ -179,7 +179,8 @@ class Server:
         deprecated = deprecation.warning(resource.kind, resource.minor)
         if deprecated:
             warnings.append(deprecated)
-        form = negotiation.negotiate(request.headers.get("Accept", ""), transforms=info.verb in ("get", "list", "watch", "create", "update", "patch"))
+        transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
+        form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom)
         call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
         return await handler(call)
 

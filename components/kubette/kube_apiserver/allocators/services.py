@@ -18,6 +18,7 @@ from kubette.etcd_client.client import Client, prefix_end
 from kubette.kube_apiserver.allocators import needs
 from kubette.kube_apiserver.allocators.needs import Object, Taken
 from kubette.kube_apiserver.allocators.ranges import Network, ServiceRanges
+from kubette.kube_apiserver.storage import record
 
 _SWAP_ATTEMPTS = 64  # as many servers as could ever write at once
 
@@ -164,7 +165,7 @@ class ServiceAllocators:
         for _ in range(_SWAP_ATTEMPTS):
             found = await self._etcd.range(self._ports_key)
             revision = found.kvs[0].mod_revision if found.kvs else 0
-            bits = _bits(orjson.loads(found.kvs[0].value)) if found.kvs else 0
+            bits = _bits(record.decode(found.kvs[0].value)) if found.kvs else 0
             for port in take or ():
                 self._check_port(service or {}, port, bits)
                 bits |= 1 << (port - self._first_port)

@@ -6,7 +6,7 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import protobuf, timestamps
 from kubette.kube_apiserver.audit.policy import API_VERSION, Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 
@@ -71,6 +71,8 @@ def complete_reference(reference: Object, sent: Object) -> None:
 def response_status(code: int, body: bytes) -> Object:
     """The code, and of a Status its fields that have a limit."""
     found: Object = {"metadata": {}}
+    if body.startswith(protobuf.MAGIC) and b"Status" in body[:20]:
+        body = _from_protobuf(body)
     if (code >= 400 or b'"Status"' in body[:256]) and body[:1] == b"{":
         try:
             answered = orjson.loads(body)
@@ -99,6 +101,8 @@ def without_managed_fields(obj: Any) -> Any:
 
 def as_json(body: bytes, omit_managed_fields: bool) -> Any:
     """A body for `requestObject` or `responseObject`: as it is, where it is JSON. None for what cannot be shown."""
+    if body.startswith(protobuf.MAGIC):
+        body = _from_protobuf(body)
     if not omit_managed_fields:
         try:
             orjson.loads(body)
@@ -109,6 +113,13 @@ def as_json(body: bytes, omit_managed_fields: bool) -> Any:
         return without_managed_fields(orjson.loads(body))
     except orjson.JSONDecodeError:
         return None
+
+
+def _from_protobuf(body: bytes) -> bytes:
+    try:
+        return orjson.dumps(protobuf.Decoder.load().decode(body))
+    except protobuf.ProtobufError:
+        return b""
 
 
 def head(level: Level, audit_id: str, uri: str, attrs: AuthzAttributes, received: float) -> Object:

@@ -7,13 +7,17 @@ from typing import Any
 import orjson
 from aiohttp import web
 
+from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.filters import negotiation
 from kubette.kube_apiserver.request_info import is_true
 
 JSON = "application/json"
 GZIP_FROM_BYTES = 128 * 1024  # upstream's defaultGzipThresholdBytes
 GZIP_LEVEL = 1  # likewise: the level that costs least
 _HAND_TOOLS = ("curl", "Wget", "Mozilla/5.0")
+# How the answers begin that no verb has rendered, and that have a message of Protobuf.
+_UNVERSIONED = tuple(b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList"))
 WARNING_MAX = 1000  # characters of a warning that are sent; upstream truncates too
 
 
@@ -55,6 +59,13 @@ def indented(answer: Answer) -> Answer:
     return replace(answer, body=orjson.dumps(orjson.loads(answer.body), option=orjson.OPT_INDENT_2))
 
 
+def _as_preferred(answer: Answer, request: web.BaseRequest) -> Answer:
+    if not answer.body.startswith(_UNVERSIONED) or not negotiation.prefers_protobuf(request.headers.get("Accept", "")):
+        return answer
+    obj = {"apiVersion": "v1", **orjson.loads(answer.body)}
+    return replace(answer, body=protobuf_encoding.encode(obj), content_type=negotiation.PROTOBUF) if obj["apiVersion"] == "v1" else answer
+
+
 def warning_header(message: str) -> str:
     """RFC 7234's `299 - "text"`, on one line."""
     clean = "".join(" " if char in "\r\n\t" else char for char in message[:WARNING_MAX])
@@ -63,6 +74,7 @@ def warning_header(message: str) -> str:
 
 def response(answer: Answer, request: web.BaseRequest, audit_id: str, warnings: list[str], *, is_compressed: bool) -> web.Response:
     """The aiohttp response of an answer, compressed if it is long and the client can read that."""
+    answer = _as_preferred(answer, request)
     body = answer.body
     out = web.Response(status=answer.status)
     headers = out.headers

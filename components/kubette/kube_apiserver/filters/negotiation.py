@@ -1,16 +1,17 @@
 """Pure: which form of an answer the client asked for (apiserver's negotiation package).
 
-We encode JSON (and, for humans, YAML). A client that prefers Protobuf lists JSON too, as every released client does, and gets JSON; one that
-lists nothing we can encode gets 406. `as=Table` and `as=PartialObjectMetadata(List)` are parameters of the media type.
+We encode JSON, YAML for people and, of built-in kinds, Protobuf. A client that lists nothing we can encode gets 406.
+`as=Table` and `as=PartialObjectMetadata(List)` are parameters of the media type.
 """
 
 from dataclasses import dataclass
 
-from kubette.apimachinery import status
+from kubette.apimachinery import protobuf, status
 
 JSON = "application/json"
 YAML = "application/yaml"
-ENCODABLE = (JSON, YAML)
+PROTOBUF = protobuf.MEDIA_TYPE
+ENCODABLE = (JSON, YAML, PROTOBUF)
 META = "meta.k8s.io"
 TRANSFORMS = frozenset({"Table", "PartialObjectMetadata", "PartialObjectMetadataList"})
 
@@ -25,15 +26,15 @@ class Form:
     stream: bool = False
 
     @property
-    def content_type(self) -> str:
-        return self.media_type
+    def is_protobuf(self) -> bool:
+        return self.media_type == PROTOBUF
 
 
 PLAIN = Form()
 
 
-def negotiate(accept: str, transforms: bool = True) -> Form:
-    """The first acceptable form in the client's order of preference. Raises NotAcceptable."""
+def negotiate(accept: str, transforms: bool = True, is_custom: bool = False) -> Form:
+    """The first form, in the client's order of preference, that the objects have. Raises NotAcceptable."""
     if not accept or accept in ("*/*", JSON):
         return PLAIN
     clauses = []
@@ -48,9 +49,18 @@ def negotiate(accept: str, transforms: bool = True) -> Form:
             clauses.append((-quality, position, media.lower(), values))
     for _, _, media, values in sorted(clauses, key=lambda c: (c[0], c[1])):
         form = _form(media, values, transforms)
-        if form is not None:
+        # Of a custom kind only the metadata has a message.
+        if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
     raise status.not_acceptable(ENCODABLE)
+
+
+def prefers_protobuf(accept: str) -> bool:
+    """For an answer that is given whatever the client accepts: a failure, discovery."""
+    try:
+        return PROTOBUF in accept and negotiate(accept, transforms=False).is_protobuf
+    except status.ApiError:
+        return False
 
 
 def _form(media: str, values: dict[str, str], transforms: bool) -> Form | None:
@@ -62,5 +72,7 @@ def _form(media: str, values: dict[str, str], transforms: bool) -> Form | None:
     if not wanted:
         return Form(media, stream=values.get("stream") == "watch")
     if not transforms or wanted not in TRANSFORMS or values.get("g") != META or values.get("v") not in ("v1", "v1beta1"):
+        return None
+    if wanted == "Table" and media == PROTOBUF:
         return None
     return Form(media, wanted, values["v"])

@@ -9,7 +9,9 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import codec, status
+from kubette.api import conversions
+from kubette.apimachinery import codec, protobuf, status
+from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.status import ApiError
 
 Object = dict[str, Any]
@@ -44,17 +46,29 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
         rest = value[len(head) :]
         comma = b"" if rest.startswith(b"}") else b","
         return b'%b"resourceVersion":"%d"%b%b' % (head, revision, comma, rest)
-    # Somebody else wrote it (a restore from elsewhere, an etcdctl put): the slow way gives the same.
+    # Somebody else wrote it (upstream's API server, an etcdctl put): the slow way gives the same.
+    obj = decode(value)
+    if value.startswith(protobuf.MAGIC):
+        # Upstream keeps some kinds in an older version than it serves them in.
+        group, _, version = orjson.loads(head + b"}}")["apiVersion"].rpartition("/")
+        obj = conversions.convert(obj, GroupVersion(group, version))
+    obj.setdefault("metadata", {})["resourceVersion"] = str(revision)
+    return orjson.dumps(obj)
+
+
+def decode(value: bytes) -> Object:
+    """The object of a value in etcd, JSON or Protobuf. Raises Unreadable."""
     if value.startswith(b"k8s:enc:"):
         raise Unreadable("identity transformer tried to read encrypted data")
     try:
-        obj = codec.decode_json(value)
+        obj = protobuf.Decoder.load().decode(value) if value.startswith(protobuf.MAGIC) else codec.decode_json(value)
+    except protobuf.ProtobufError as error:
+        raise Unreadable(str(error)) from error
     except codec.CodecError as error:
         raise Unreadable(f"couldn't get version/kind; json parse error: {error}") from error
     if not isinstance(obj, dict):
         raise Unreadable("couldn't get version/kind; json parse error: json: cannot unmarshal into Go value of type struct")
-    obj.setdefault("metadata", {})["resourceVersion"] = str(revision)
-    return orjson.dumps(obj)
+    return obj
 
 
 class Record:

@@ -1,30 +1,25 @@
-"""Objects in the form the client asked for: as they are, as rows of a Table, as metadata only, as YAML."""
+"""Objects in the form the client asked for: as they are, as rows of a Table, as metadata only; in JSON, YAML or Protobuf."""
 
 from collections.abc import Sequence
 from typing import Any
 
 import orjson
 
-from kubette.apimachinery import codec
+from kubette.apimachinery import codec, protobuf_encoding
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.record import Record
 
 Object = dict[str, Any]
-META_V1 = "meta.k8s.io/v1"
 
 
 def encode(obj: Object) -> bytes:
     return orjson.dumps(obj)
 
 
-def partial_metadata(obj: Object, api_version: str = META_V1) -> Object:
+def partial_metadata(obj: Object, api_version: str) -> Object:
     """PartialObjectMetadata: the object without all but its metadata."""
     return {"kind": "PartialObjectMetadata", "apiVersion": api_version, "metadata": obj.get("metadata") or {}}
-
-
-def _partial_bytes(found: Record) -> bytes:
-    return orjson.dumps(partial_metadata(found.object()))
 
 
 def table(call: Call, records: Sequence[Record], metadata: Object, with_columns: bool = True) -> Object:
@@ -49,15 +44,33 @@ def table(call: Call, records: Sequence[Record], metadata: Object, with_columns:
     }
 
 
+def named(call: Call) -> tuple[str, str]:
+    """The apiVersion and kind of each object of the answer, unless that is a Table."""
+    if call.form.transform:
+        return f"meta.k8s.io/{call.form.version}", "PartialObjectMetadata"
+    return call.resource.kind.api_version, call.resource.kind.kind
+
+
+def _items(call: Call, records: Sequence[Record]) -> list[bytes]:
+    """The objects as they stand in a list. Each form is made once and kept with the record."""
+    resource, form, names = call.resource, call.form, named(call)
+    if not form.transform and not form.is_protobuf:
+        return [resource.encoded(found) for found in records]
+
+    def item(found: Record) -> bytes:
+        obj = partial_metadata(found.object(), names[0]) if form.transform else orjson.loads(resource.encoded(found))
+        return protobuf_encoding.message(obj) if form.is_protobuf else orjson.dumps(obj)
+
+    key = (names, form.is_protobuf)
+    return [found.view(key, item) for found in records]
+
+
 def one_bytes(call: Call, found: Record) -> bytes:
     """One object in the form asked for."""
-    match call.form.transform:
-        case "":
-            return call.resource.encoded(found)
-        case "Table":
-            return orjson.dumps(table(call, [found], {"resourceVersion": str(found.revision)}))
-        case _:
-            return found.view("PartialObjectMetadata", _partial_bytes)
+    if call.form.transform == "Table":
+        return orjson.dumps(table(call, [found], {"resourceVersion": str(found.revision)}))
+    (item,) = _items(call, [found])
+    return protobuf_encoding.envelope(*named(call), item) if call.form.is_protobuf else item
 
 
 def one(call: Call, found: Record, status: int = 200) -> Answer:
@@ -66,27 +79,26 @@ def one(call: Call, found: Record, status: int = 200) -> Answer:
 
 def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
     """A list in the form asked for."""
-    match call.form.transform:
-        case "":
-            kind = call.resource.kind
-            encoded = [call.resource.encoded(found) for found in records]
-            head = b'{"kind":"%b","apiVersion":"%b","metadata":' % (kind.list_kind.encode(), kind.api_version.encode())
-            body = head + orjson.dumps(metadata) + b',"items":[' + b",".join(encoded) + b"]}"
-        case "Table":
-            body = orjson.dumps(table(call, records, metadata))
-        case _:
-            encoded = [found.view("PartialObjectMetadata", _partial_bytes) for found in records]
-            head = b'{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","metadata":'
-            body = head + orjson.dumps(metadata) + b',"items":[' + b",".join(encoded) + b"]}"
-    return finish(call, body)
+    if call.form.transform == "Table":
+        return finish(call, orjson.dumps(table(call, records, metadata)))
+    api_version, _ = named(call)
+    kind = "PartialObjectMetadataList" if call.form.transform else call.resource.kind.list_kind
+    if call.form.is_protobuf:
+        return finish(call, protobuf_encoding.list_of(api_version, kind, metadata, _items(call, records)))
+    parts = (kind.encode(), api_version.encode(), orjson.dumps(metadata), b",".join(_items(call, records)))
+    return finish(call, b'{"kind":"%b","apiVersion":"%b","metadata":%b,"items":[%b]}' % parts)
+
+
+def plain_bytes(call: Call, obj: Object) -> bytes:
+    return protobuf_encoding.encode(obj) if call.form.is_protobuf else orjson.dumps(obj)
 
 
 def plain(call: Call, obj: Object, status: int = 200) -> Answer:
     """An object that is not stored (a review, a Scale, a Status)."""
-    return finish(call, orjson.dumps(obj), status)
+    return finish(call, plain_bytes(call, obj), status)
 
 
 def finish(call: Call, body: bytes, status: int = 200) -> Answer:
     if call.form.media_type == codec.YAML:
-        return Answer(codec.to_yaml(orjson.loads(body)).encode(), status, codec.YAML)
-    return Answer(body, status)
+        body = codec.to_yaml(orjson.loads(body)).encode()
+    return Answer(body, status, call.form.media_type)

@@ -1,4 +1,4 @@
-"""Watch: the current state or a revision, then every change, as lines of JSON or WebSocket messages.
+"""Watch: the current state or a revision, then every change, as lines of JSON, frames of Protobuf or WebSocket messages.
 
 The watcher is a position in the cache's log (see `storage.cacher`). Per wake-up it takes all that is new, filters, and writes the frames in
 one piece; the frames are encoded once for all watchers that see an event alike. A client too slow for the log loses its place and is cut
@@ -7,12 +7,12 @@ off: it lists again. What goes wrong once the stream has begun is an ERROR event
 
 import asyncio
 from collections.abc import Iterable
-from typing import Protocol
+from typing import Any, Protocol
 
 import orjson
 from aiohttp import web
 
-from kubette.apimachinery import status, watch
+from kubette.apimachinery import protobuf_encoding, status, watch
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
@@ -36,8 +36,8 @@ class Sink(Protocol):
     async def send(self, frames: Iterable[bytes]) -> None: ...
 
 
-class _Lines:
-    """Frames as lines of a chunked response."""
+class _Chunks:
+    """Frames one after another in a chunked response."""
 
     def __init__(self, response: web.StreamResponse) -> None:
         self._response = response
@@ -48,15 +48,18 @@ class _Lines:
 
 
 class _Messages:
-    """Frames as WebSocket text messages."""
+    """Frames as WebSocket messages: text, or binary for Protobuf."""
 
-    def __init__(self, socket: web.WebSocketResponse) -> None:
-        self._socket = socket
+    def __init__(self, socket: web.WebSocketResponse, is_protobuf: bool) -> None:
+        self._socket, self._is_protobuf = socket, is_protobuf
 
     async def send(self, frames: Iterable[bytes]) -> None:
         async with asyncio.timeout(WRITE_TIMEOUT_S):
             for frame in frames:
-                await self._socket.send_str(frame.decode().rstrip("\n"))
+                if self._is_protobuf:
+                    await self._socket.send_bytes(protobuf_encoding.unframed(frame))
+                else:
+                    await self._socket.send_str(frame.decode().rstrip("\n"))
 
 
 async def handle(call: Call) -> Answer | web.StreamResponse:
@@ -73,17 +76,18 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
         socket = web.WebSocketResponse(heartbeat=None, autoping=True, protocols=offered[:1])
         await socket.prepare(request)
         audit.started(request, 101)
-        await watcher.run(_Messages(socket))
+        await watcher.run(_Messages(socket, call.form.is_protobuf))
         await socket.close()
         return socket
-    response = web.StreamResponse(headers={"Content-Type": "application/json", "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id})
+    content_type = f"{call.form.media_type};stream=watch" if call.form.is_protobuf else "application/json"
+    response = web.StreamResponse(headers={"Content-Type": content_type, "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id})
     for message in call.warnings:
         response.headers.add("Warning", warning_header(message))
     response.enable_chunked_encoding()
     await response.prepare(request)
     audit.started(request, 200)
     # The headers leave at once: clients wait for them before they consider the watch open.
-    await watcher.run(_Lines(response))
+    await watcher.run(_Chunks(response))
     await response.write_eof()
     return response
 
@@ -96,7 +100,8 @@ class Watcher:
         # Watchers that see the same events in the same form share the encoded frames.
         form = call.form
         shares = form.transform in ("", "PartialObjectMetadata")
-        self._shared_key = (call.resource.kind.api_version, form.transform) if shares else None
+        self._shared_key = (render.named(call), form.is_protobuf) if shares else None
+        self._framed = protobuf_encoding.frame if form.is_protobuf else watch.frame
         self._first_table = form.transform == "Table"
 
     async def run(self, sink: Sink) -> None:
@@ -106,10 +111,10 @@ class Watcher:
         try:
             await self._run(sink, deadline)
         except ApiError as error:
-            await sink.send([watch.frame(watch.ERROR, orjson.dumps(error.to_status()))])
+            await sink.send([self._plain(watch.ERROR, error.to_status())])
         except HistoryGone:
             # Not only closed: watched again from where it was, it might be shown the events of another history.
-            await sink.send([watch.frame(watch.ERROR, orjson.dumps(status.expired().to_status()))])
+            await sink.send([self._plain(watch.ERROR, status.expired().to_status())])
         except LostPlace:
             # Closing is the message: the client watches again from where it was and is told 410 if that is gone.
             return
@@ -224,13 +229,13 @@ class Watcher:
         else:
             encoded = render.one_bytes(self._call, found)
             self._first_table = False
-        return watch.frame(type, encoded)
+        return self._framed(type, encoded)
+
+    def _plain(self, type: str, obj: dict[str, Any]) -> bytes:
+        return self._framed(type, render.plain_bytes(self._call, obj))
 
     def _bookmark(self, revision: int, initial_events_end: bool = False) -> bytes:
-        kind = self._call.resource.kind
-        obj = watch.bookmark(kind.api_version, kind.kind, str(revision), initial_events_end=initial_events_end)
+        obj = watch.bookmark(*render.named(self._call), str(revision), initial_events_end=initial_events_end)
         if self._call.form.transform == "Table":
             obj = {**obj, "kind": "Table", "apiVersion": f"meta.k8s.io/{self._call.form.version}", "columnDefinitions": None, "rows": []}
-        elif self._call.form.transform:
-            obj = {**obj, "kind": "PartialObjectMetadata", "apiVersion": render.META_V1}
-        return watch.frame(watch.BOOKMARK, orjson.dumps(obj))
+        return self._plain(watch.BOOKMARK, obj)

@@ -1,0 +1,191 @@
+"""Pure: JSON objects written as Kubernetes' Protobuf: alone, as lists, as the frames of a watch. The other direction is `protobuf`.
+
+Objects are taken as their schema has typed them. Only what an object has is written: upstream also writes the zeros of what it lacks, which every reader
+takes for the same. A writer is made for each field when its message is first met, so that an object costs one call a field.
+"""
+
+import base64
+import functools
+import struct
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import orjson
+
+from kubette.apimachinery import protobuf, timestamps
+
+Object = dict[str, Any]
+Writer = Callable[[Any], bytes]
+
+_VARINT, _FIXED64, _SIZED = 0, 1, 2  # wire types
+_ONE_BYTE = tuple(bytes([value]) for value in range(0x80))
+_GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
+
+
+def encode(obj: Object) -> bytes:
+    """A whole body. The kind must be a built-in one."""
+    return envelope(obj["apiVersion"], obj["kind"], message(obj))
+
+
+def message(obj: Object) -> bytes:
+    """The object without the name of its kind: what `envelope` and `list_of` take."""
+    return _message(protobuf.message_of(obj["apiVersion"], obj["kind"]), obj)
+
+
+def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
+    return protobuf.MAGIC + _sized(1, _sized(1, api_version.encode()) + _sized(2, kind.encode())) + _sized(2, raw)
+
+
+def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes]) -> bytes:
+    """The body of a list, out of messages that were made before."""
+    numbers = {field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()}
+    parts, tag = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))], _tag(numbers["items"], _SIZED)
+    for item in items:
+        parts += (tag, _varint(len(item)), item)
+    return envelope(api_version, kind, b"".join(parts))
+
+
+def frame(type: str, body: bytes) -> bytes:
+    """An event of a watch, behind its length."""
+    event = _sized(1, type.encode()) + _sized(2, _sized(1, body))
+    return struct.pack(">I", len(event)) + event
+
+
+def unframed(framed: bytes) -> bytes:
+    """The event alone, for a transport that has frames of its own."""
+    return framed[4:]
+
+
+def _varint(value: int) -> bytes:
+    if 0 <= value < 0x80:
+        return _ONE_BYTE[value]
+    value &= (1 << 64) - 1
+    out = bytearray()
+    while value >= 0x80:
+        out.append(value & 0x7F | 0x80)
+        value >>= 7
+    out.append(value)
+    return bytes(out)
+
+
+def _tag(number: int, wire: int) -> bytes:
+    return _varint(number << 3 | wire)
+
+
+def _sized(number: int, content: bytes) -> bytes:
+    return _tag(number, _SIZED) + _varint(len(content)) + content
+
+
+def _integer(number: int, value: int) -> bytes:
+    return _tag(number, _VARINT) + _varint(value)
+
+
+def _message(name: str, obj: Object) -> bytes:
+    named, inlined = _writers(name)
+    parts = [named[key](value) for key, value in obj.items() if value is not None and key in named]
+    if inlined:
+        parts += [write(obj) for write in inlined]
+    return b"".join(parts)
+
+
+@functools.cache
+def _writers(name: str) -> tuple[dict[str, Writer], list[Writer]]:
+    """Those of the fields by their JSON names, and those of inlined messages, which take their part of the whole object."""
+    named: dict[str, Writer] = {}
+    inlined: list[Writer] = []
+    for number, (json_name, code, reference, flags) in protobuf.messages().get(name, {}).items():
+        write = _map(number, reference) if code == "M" else _single(number, code, reference)
+        if "r" in flags:
+            write = functools.partial(_repeated, write)
+        if json_name:
+            named.setdefault(json_name, write)
+        else:
+            inlined.append(write)
+    return named, inlined
+
+
+def _repeated(write: Writer, values: list[Any]) -> bytes:
+    return b"".join(map(write, values))
+
+
+def _map(number: int, reference: str) -> Writer:
+    code, _, below = reference.partition(":")
+    write_key, write_value = _single(1, "s", ""), _single(2, code, below)
+    return lambda entries: b"".join([_sized(number, write_key(key) + write_value(value)) for key, value in entries.items()])
+
+
+def _single(number: int, code: str, reference: str) -> Writer:
+    if code in "ib":
+        return functools.partial(_integer, number)
+    if code == "d":
+        return lambda value: _tag(number, _FIXED64) + struct.pack("<d", value)
+    tag, content_of = _tag(number, _SIZED), _content(code, reference)
+
+    def write(value: Any) -> bytes:
+        content = content_of(value)
+        size = len(content)
+        return tag + (_ONE_BYTE[size] if size < 0x80 else _varint(size)) + content
+
+    return write
+
+
+def _content(code: str, reference: str) -> Writer:
+    if code == "s":
+        return str.encode
+    if code == "y":
+        return base64.b64decode
+    if protobuf.wraps_list(reference):
+        return _writers(reference)[1][0]
+    return _OWN_FORMS.get(reference) or functools.partial(_message, reference)
+
+
+def _time(text: str | None) -> bytes:
+    return _integer(1, int(timestamps.parse_time(text) // 1)) if text else b""
+
+
+def _micro_time(text: str) -> bytes:
+    return _time(text) + _integer(2, round(timestamps.parse_time(text) % 1 * 1e6) * 1000) if text else b""
+
+
+def _int_or_string(value: int | str) -> bytes:
+    return _integer(1, 1) + _sized(3, value.encode()) if isinstance(value, str) else _integer(2, value)
+
+
+def _json(value: Any) -> bytes:
+    return _sized(1, orjson.dumps(value))
+
+
+def _raw_extension(value: Any) -> bytes:
+    """Spelt as Go spells JSON: controllers compare the data of a ControllerRevision with their own byte by byte."""
+    text = orjson.dumps(value)
+    for plain, escaped in _GO_ESCAPES:
+        text = text.replace(plain, escaped)
+    return _sized(1, text)
+
+
+def _schema(number: int, schema: Object) -> bytes:
+    return _sized(number, _message(protobuf.JSON_SCHEMA, schema))
+
+
+def _schema_or_bool(value: Object | bool) -> bytes:
+    return _integer(1, True) + _schema(2, value) if isinstance(value, dict) else _integer(1, value)
+
+
+def _schema_or_list(value: Object | list[Any]) -> bytes:
+    if isinstance(value, dict):
+        return _schema(1, value)
+    return b"".join(_sized(2, one.encode()) if isinstance(one, str) else _schema(2, one) for one in value)
+
+
+_OWN_FORMS: dict[str, Writer] = {
+    "meta/v1.Time": _time,
+    "meta/v1.MicroTime": _micro_time,
+    "meta/v1.FieldsV1": _json,
+    "resource.Quantity": lambda value: _sized(1, str(value).encode()),
+    "intstr.IntOrString": _int_or_string,
+    "runtime.RawExtension": _raw_extension,
+    "apiextensions/v1.JSON": _json,
+    f"{protobuf.JSON_SCHEMA}OrArray": _schema_or_list,
+    f"{protobuf.JSON_SCHEMA}OrBool": _schema_or_bool,
+    f"{protobuf.JSON_SCHEMA}OrStringArray": _schema_or_list,
+}
