@@ -36,13 +36,7 @@ class Watcher:
         self._call: Any = None
         self._endpoint = 0
         self._failures = 0
-        self.created = False
         self.is_open = False  # false while the stream is broken
-
-    @property
-    def next_revision(self) -> int:
-        """Where the watch would resume; 0 while it has not been created from "now"."""
-        return self._request.start_revision
 
     def __aiter__(self) -> "Watcher":
         return self
@@ -59,14 +53,6 @@ class Watcher:
         if self._call is not None:
             self._call.cancel()
             self._call = None
-
-    async def request_progress(self) -> None:
-        """Ask for a progress notice now; answered as soon as the watch is caught up."""
-        if self._call is not None:
-            try:
-                await self._call.write(pb.WatchRequest(progress_request=pb.WatchProgressRequest()).SerializeToString())
-            except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
-                pass  # the stream broke: __anext__ sees it and resumes
 
     async def __anext__(self) -> pb.WatchResponse:
         while True:
@@ -102,7 +88,7 @@ class Watcher:
                         raise
                     await self._broke(error)
                     continue
-                self.created = self.is_open = True
+                self.is_open = True
                 if not self._request.start_revision:
                     # From "now" on: a break before the first event must not skip what happened in between.
                     self._request.start_revision = response.header.revision + 1

@@ -49,6 +49,7 @@ from kubette.stdx.tasks import Scope, guard
 log = logs.logger(__name__)
 
 CERTIFICATES_PERIOD_S = 60.0
+WITHDRAW_TIMEOUT_S = 3.0
 ETCD_CHECK_TIMEOUT_S = 2.0  # upstream's --etcd-healthcheck-timeout
 ETCD_START_TIMEOUT_S = 20.0
 
@@ -64,7 +65,11 @@ class App:
     def __init__(self, cfg: Config) -> None:
         self.config = cfg
         options = cfg.options
-        self.client = Client(options.etcd_servers, ca_file=options.etcd_cafile, cert_file=options.etcd_certfile, key_file=options.etcd_keyfile)
+        # A request waits for an etcd that is away until its own deadline ends it; what is no request waits as long as one may.
+        patience_s = options.request_timeout or float("inf")
+        self.client = Client(
+            options.etcd_servers, ca_file=options.etcd_cafile, cert_file=options.etcd_certfile, key_file=options.etcd_keyfile, patience_s=patience_s
+        )
         self.clock = SYSTEM_CLOCK
         registry = metrics.Registry()
         features = FeatureGates(version.git_version(), options.feature_gates)
@@ -223,7 +228,9 @@ class App:
 
     async def _stop(self) -> None:
         self._stopping = True
-        await self.post_start.withdraw()
+        with contextlib.suppress(TimeoutError):  # without etcd its lease runs out by itself
+            async with asyncio.timeout(WITHDRAW_TIMEOUT_S):
+                await self.post_start.withdraw()
         if self.config.options.shutdown_delay_duration > 0:
             await asyncio.sleep(self.config.options.shutdown_delay_duration)
         self.core.stopping.set()

@@ -22,7 +22,6 @@ from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import FUTURE_REV, Code
 from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
-from kubette.kube_apiserver.storage import retry
 from kubette.kube_apiserver.storage.landmark import Landmark
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.storage.values import Sealed
@@ -90,8 +89,8 @@ class Feed:
         self._when_reset.append(act)
 
     async def start(self) -> None:
-        """Learn where etcd is. Raises EtcdError when it cannot be reached."""
-        answer = await self._client.range(b"\0", limit=1, keys_only=True)
+        """Learn where etcd is. Raises EtcdError at once when it cannot be reached."""
+        answer = await self._client.range(b"\0", limit=1, keys_only=True, patience_s=0)
         self.revision = int(answer.header.revision)
         self._cluster_id = answer.header.cluster_id
 
@@ -250,7 +249,7 @@ class Feed:
         self._probe_sent = future
         seen = self.revision
         try:
-            answer = await retry.read(lambda: self._client.range(b"\0", limit=1, keys_only=True))
+            answer = await self._client.range(b"\0", limit=1, keys_only=True)
             revision = int(answer.header.revision)
             self._check_cluster(answer.header.cluster_id)
             if revision < seen:

@@ -1,6 +1,6 @@
 """The write path, and reads that must not be old: one `Store` a stored kind.
 
-Every write is a transaction that compares the key's mod_revision (DESIGN D7). `update` takes the function that makes the new object from
+Every write is a transaction that compares the key's mod_revision. `update` takes the function that makes the new object from
 the current one and calls it again when somebody else was faster; the first guess at "current" comes from the watch cache, and
 a refusal based on that guess is not believed before etcd has confirmed it (upstream's GuaranteedUpdate).
 """
@@ -15,7 +15,7 @@ from kubette.apimachinery import status
 from kubette.apimachinery.status import ApiError
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import CompactedError, EtcdError
-from kubette.kube_apiserver.storage import keys, record, retry
+from kubette.kube_apiserver.storage import keys, record
 from kubette.kube_apiserver.storage.cacher import Cacher
 from kubette.kube_apiserver.storage.feed import Feed, TooLarge
 from kubette.kube_apiserver.storage.leases import Leases
@@ -39,7 +39,7 @@ Update = Callable[[Object], "Awaitable[Object | Remove]"]
 
 
 def translate(error: EtcdError) -> ApiError:
-    """etcd's failures as the API shows them. What may have happened nevertheless is a 5xx (INV-A9)."""
+    """etcd's failures as the API shows them. What may have happened nevertheless is a 5xx."""
     if isinstance(error, CompactedError):
         return status.expired("The resourceVersion for the provided list is too old.")
     if error.code is Code.DATA_LOSS:
@@ -90,7 +90,7 @@ class Store:
             if cacher.ready:
                 await cacher.consistent()
                 return cacher.items.get(keys.relative_key(self.kind, namespace, name))
-            answer = await retry.read(lambda: self._values.range(self._key(namespace, name)))
+            answer = await self._values.range(self._key(namespace, name))
         except EtcdError as error:
             raise translate(error) from error
         except TooLarge as error:
@@ -130,7 +130,7 @@ class Store:
         key, value = self._key(namespace, name), record.encode(obj)
         try:
             lease = await self._leases.lease_for(ttl_s) if ttl_s else 0
-            answer = await retry.write(lambda: self._values.put_if(key, value, 0, lease=lease))
+            answer = await self._values.put_if(key, value, 0, lease=lease)
         except EtcdError as error:
             raise translate(error) from error
         if not answer.succeeded:
@@ -174,7 +174,7 @@ class Store:
     async def _current(self, namespace: str, name: str, create: bool) -> Record | None:
         """Straight from etcd."""
         try:
-            answer = await retry.read(lambda: self._values.range(self._key(namespace, name)))
+            answer = await self._values.range(self._key(namespace, name))
         except EtcdError as error:
             raise translate(error) from error
         if answer.kvs:
@@ -189,7 +189,7 @@ class Store:
         revision = current.revision if current is not None else 0
         try:
             if isinstance(new, Remove):
-                answer = await retry.write(lambda: self._values.delete_if(key, revision))
+                answer = await self._values.delete_if(key, revision)
                 if answer.succeeded:
                     return self._written(namespace, name, record.encode(new.object), int(answer.header.revision))
             else:
@@ -198,7 +198,7 @@ class Store:
                     if self._sealed is None or not await self._sealed.is_stale(key):
                         return current
                 lease = await self._leases.lease_for(ttl_s) if ttl_s else 0
-                answer = await retry.write(lambda: self._values.put_if(key, value, revision, lease=lease))
+                answer = await self._values.put_if(key, value, revision, lease=lease)
                 if answer.succeeded:
                     return self._written(namespace, name, value, int(answer.header.revision))
         except EtcdError as error:
@@ -215,9 +215,9 @@ class Store:
             pass
         key = self._key(namespace, name)
         try:
-            found = (await retry.read(lambda: self._raw.range(key))).kvs
+            found = (await self._raw.range(key)).kvs
             if found and not dry_run:
-                await retry.write(lambda: self._raw.delete_if(key, int(found[0].mod_revision)))
+                await self._raw.delete_if(key, int(found[0].mod_revision))
         except EtcdError as error:
             raise translate(error) from error
         return True
@@ -228,7 +228,7 @@ class Store:
         begin = (self._prefix + (start or low)).encode()
         end = (self._prefix + high).encode() if high else keys.prefix_end(self._prefix.encode())
         try:
-            answer = await retry.read(lambda: self._values.range(begin, end, limit=limit, revision=revision))
+            answer = await self._values.range(begin, end, limit=limit, revision=revision)
         except EtcdError as error:
             raise translate(error) from error
         return [self._record(kv) for kv in answer.kvs], bool(answer.more), int(answer.count)
