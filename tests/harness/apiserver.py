@@ -26,6 +26,7 @@ from harness.ports import free_port
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0
+REAL_RELEASE = "v1.34.3"
 OURS = [sys.executable, "-m", "kubette.etcd"]
 
 
@@ -42,6 +43,16 @@ class Server:
 
     def log(self) -> str:
         return (self.directory / "kube-apiserver.log").read_text()
+
+
+def real(name: str = "kube-apiserver") -> list[str]:
+    """Upstream's program."""
+    return [judges.find(name) or name]
+
+
+def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
+    """Our program as the release that `real` is of."""
+    return ["env", f"KUBETTE_KUBERNETES_VERSION={REAL_RELEASE}", sys.executable, "-m", f"kubette.{name.replace('-', '_')}"]
 
 
 def _start(directory: Path, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
@@ -76,18 +87,20 @@ def running_etcd(directory: Path, program: Sequence[str] = ()) -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def running(directory: Path, flags: Sequence[str] = (), etcd: str = "", etcd_program: Sequence[str] = ()) -> Iterator[Server]:
-    """An API server, with an etcd of its own unless `etcd` names one."""
+def running(
+    directory: Path, flags: Sequence[str] = (), etcd: str = "", etcd_program: Sequence[str] = (), program: Sequence[str] = ()
+) -> Iterator[Server]:
+    """An API server, with an etcd of its own unless `etcd` names one. Ours, unless `program` names another (`real()`)."""
     directory.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
         url = etcd or stack.enter_context(running_etcd(directory, etcd_program))
-        server = start(directory, url, flags)
+        server = start(directory, url, flags, program)
         stack.callback(_stop, server.process)
         wait_ready(server)
         yield server
 
 
-def start(directory: Path, etcd: str, flags: Sequence[str] = ()) -> Server:
+def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequence[str] = ()) -> Server:
     """Start only; the caller waits and stops."""
     directory.mkdir(parents=True, exist_ok=True)
     tokens, key, port = directory / "tokens.csv", directory / "sa.key", free_port()
@@ -110,7 +123,7 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = ()) -> Server:
     }
     given = {flag.lstrip("-").partition("=")[0] for flag in flags}
     argv = [f"--{name}={value}" for name, value in own.items() if name not in given]
-    process = _start(directory, "kube-apiserver", [sys.executable, "-m", "kubette.kube_apiserver", *argv, *flags])
+    process = _start(directory, "kube-apiserver", [*(program or [sys.executable, "-m", "kubette.kube_apiserver"]), *argv, *flags])
     url = f"https://127.0.0.1:{next((f.partition('=')[2] for f in flags if f.startswith('--secure-port=')), port)}"
     kubeconfig = directory / "kubeconfig"
     kubeconfig.write_text(
