@@ -118,6 +118,8 @@ def _show(options: Any, message: Any, otherwise: Callable[[], str]) -> str:
         import yaml
 
         return yaml.safe_dump(document, sort_keys=False).rstrip()
+    if options.output != "table":
+        raise Failure(f'unsupported output format "{options.output}"')
     return otherwise()
 
 
@@ -141,7 +143,7 @@ def _ps(client: Client, options: Any) -> str:
     def row(c: api_pb2.Container) -> list[str]:
         pod = pods.get(c.pod_sandbox_id, api_pb2.PodSandbox())
         state = api_pb2.ContainerState.Name(c.state).removeprefix("CONTAINER_").title()
-        image = c.image_id.removeprefix("sha256:")[:ID_DIGITS]
+        image = (c.image_id or c.image_ref).removeprefix("sha256:")[:ID_DIGITS]
         place = [c.pod_sandbox_id[:ID_DIGITS], pod.metadata.name, pod.metadata.namespace]
         return [c.id[:ID_DIGITS], image, age(c.created_at, now), state, c.metadata.name, str(c.metadata.attempt), *place]
 
@@ -282,15 +284,38 @@ def _pull(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
+def _remove_each(names: Sequence[str], remove: Callable[[str], str], what: str) -> str:
+    """One that cannot be removed does not keep the others."""
+    has_failed = False
+    for name in names:
+        try:
+            print(remove(name))
+        except Failure as error:
+            print(f"ERRO[0000] {error}", file=sys.stderr)
+            has_failed = True
+    if has_failed:
+        raise Failure(f"unable to remove {what}")
+    return ""
+
+
 def _rmi(client: Client, options: Any) -> str:
+    def status(name: str) -> Any:
+        return client.call("ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name))).image
+
     def one(name: str) -> str:
-        image = client.call("ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name))).image
+        image = status(name)
         if not image.id:
             raise Failure(f'no such image "{name}"')
-        client.call("RemoveImage", api_pb2.RemoveImageRequest(image=api_pb2.ImageSpec(image=image.id)))
-        return "\n".join(f"Deleted: {tag}" for tag in image.repo_tags)
+        client.call("RemoveImage", api_pb2.RemoveImageRequest(image=api_pb2.ImageSpec(image=image.id)), timeout_s=60)
+        return "\n".join(f"Deleted: {tag}" for tag in image.repo_tags or image.repo_digests or [image.id])
 
-    return _each(options, one)
+    if not (options.all or options.prune):
+        return _each(options, one)
+    images = client.call("ListImages", api_pb2.ListImagesRequest()).images
+    if options.prune:
+        used = {c.image_id or status(c.image_ref).id for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers}
+        images = [image for image in images if not image.pinned and image.id not in used]
+    return _remove_each([image.id for image in images], one, "the image(s)")
 
 
 def _stop(client: Client, options: Any) -> str:
@@ -310,6 +335,8 @@ def _rm(client: Client, options: Any) -> str:
         client.call("RemoveContainer", api_pb2.RemoveContainerRequest(container_id=container.id), timeout_s=60)
         return prefix
 
+    if options.all:
+        return _remove_each([c.id for c in client.call("ListContainers", api_pb2.ListContainersRequest()).containers], one, "container(s)")
     return _each(options, one)
 
 
@@ -329,6 +356,8 @@ def _rmp(client: Client, options: Any) -> str:
         client.call("RemovePodSandbox", api_pb2.RemovePodSandboxRequest(pod_sandbox_id=sandbox.id), timeout_s=60)
         return f"Removed sandbox {prefix}"
 
+    if options.all:
+        return _remove_each([s.id for s in client.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items], one, "sandbox(es)")
     return _each(options, one)
 
 
@@ -358,7 +387,7 @@ def _version(client: Client, options: Any) -> str:
     found = client.call("Version", api_pb2.VersionRequest(version="v1"))
     names = ("Version", "RuntimeName", "RuntimeVersion", "RuntimeApiVersion")
     values = (found.version, found.runtime_name, found.runtime_version, found.runtime_api_version)
-    return "\n".join(f"{name}:  {value}" for name, value in zip(names, values, strict=True))
+    return _show(options, found, lambda: "\n".join(f"{name}:  {value}" for name, value in zip(names, values, strict=True)))
 
 
 # Command: function, and which flags it has beside the global ones.
@@ -372,14 +401,14 @@ COMMANDS: dict[str, tuple[Callable[[Client, Any], str], str]] = {
     "logs": (_logs, "tail timestamps"),
     "exec": (_exec, "sync timeout"),
     "pull": (_pull, ""),
-    "rmi": (_rmi, ""),
+    "rmi": (_rmi, "all prune"),
     "stop": (_stop, "timeout"),
-    "rm": (_rm, "force"),
+    "rm": (_rm, "all force"),
     "stopp": (_stopp, ""),
-    "rmp": (_rmp, "force"),
+    "rmp": (_rmp, "all force"),
     "stats": (_stats, "output"),
     "info": (_info, ""),
-    "version": (_version, ""),
+    "version": (_version, "output"),
 }
 ALIASES = {"img": "images", "image": "images", "p": "pods"}
 
@@ -387,7 +416,8 @@ ALIASES = {"img": "images", "image": "images", "p": "pods"}
 def _flag_set(name: str, wanted: str) -> flags.FlagSet:
     made = flags.FlagSet(f"crictl {name}", positional=True)
     makers: dict[str, Callable[[], None]] = {
-        "all": lambda: made.bool("all", help="Show all containers", shorthand="a"),
+        "all": lambda: made.bool("all", help="Show all containers" if name == "ps" else "Remove all", shorthand="a"),
+        "prune": lambda: made.bool("prune", help="Remove all unused images", shorthand="q"),
         "quiet": lambda: made.bool("quiet", help="Only display IDs", shorthand="q"),
         "name": lambda: made.string("name", help="Filter by name"),
         "namespace": lambda: made.string("namespace", help="Filter by pod namespace"),
