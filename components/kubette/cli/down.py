@@ -1,5 +1,6 @@
 """`kubette down`: power off every machine and leave nothing on the host but the cluster's data (with --purge: nothing)."""
 
+import contextlib
 import os
 import select
 import shutil
@@ -58,6 +59,13 @@ def stop(place: layout.Layout, timeout_s: float | None = None) -> bool:
 
 def purge(place: layout.Layout) -> None:
     """Remove all data of a stopped cluster."""
+    _remove_tree(place)
+    if not layout.clusters():
+        with contextlib.suppress(OSError):  # images stay; an empty folder need not
+            place.image_store.rmdir()
+
+
+def _remove_tree(place: layout.Layout) -> None:
     if os.geteuid() == 0:
         shutil.rmtree(place.root)
         return
