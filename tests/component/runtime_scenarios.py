@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import grpc
+import psutil
 
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
@@ -269,6 +270,22 @@ def exec_answers_output_exit_code_and_deadline(node: Node) -> None:
 
 
 @scenario
+def execs_are_forks_of_one_helper_that_may_be_killed(node: Node) -> None:
+    container = node.container(node.sandbox("forks"), "busybox", "sleep", "1000", security={"run_as_user": cri.Int64Value(value=1000)})
+    assert node.exec(container, "sh", "-c", "ls /proc/$$/fd; id -u > /dev/stdout; grep SigIgn /proc/$$/status").stdout.split() == [
+        *(b"0", b"1", b"2", b"1000", b"SigIgn:", b"0" * 16)
+    ]
+    (helper,) = psutil.Process(node.process.pid).children()
+    requests = [cri.ExecSyncRequest(container_id=container, cmd=["sh", "-c", f"echo {n}; exit {n}"]) for n in range(40)]
+    answers = [call.result() for call in [node.runtime.ExecSync.future(request) for request in requests]]
+    assert [(int(answer.stdout), answer.exit_code) for answer in answers] == [(n, n) for n in range(40)]
+    assert psutil.Process(node.process.pid).children(recursive=True) == [helper]
+    helper.kill()
+    eventually(lambda: helper.status() == psutil.STATUS_ZOMBIE)
+    assert node.exec(container, "sh", "-c", "kill $$").exit_code == 128 + signal.SIGTERM
+
+
+@scenario
 def security_context_is_applied(node: Node) -> None:
     who = {"run_as_user": cri.Int64Value(value=1000), "run_as_group": cri.Int64Value(value=2000), "supplemental_groups": [3000]}
     security = {**who, "readonly_rootfs": True, "no_new_privs": True}
@@ -380,6 +397,24 @@ def removal_leaves_nothing(node: Node) -> None:
     assert not list(Path("/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots").iterdir())
     assert not [name for _, name in socket.if_nameindex() if name.startswith("veth")]
     assert "cri-" not in Path("/proc/mounts").read_text()
+
+
+@scenario
+def crictl_removes_all_that_is_not_in_use(node: Node) -> None:
+    def crictl(*words: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([Path(sys.executable).with_name("crictl"), *words], capture_output=True, text=True, check=False)
+
+    running = node.container(node.sandbox("stays"), "busybox", "sleep", "1000")
+    node.run("ends", "true")
+    assert "container is running" in crictl("rm", "-a").stderr
+    assert [c.id for c in node.runtime.ListContainers(cri.ListContainersRequest()).containers] == [running]
+    deleted = crictl("rmi", "--prune").stdout
+    assert "Deleted: docker.io/library/nginx:latest" in deleted
+    assert "busybox" not in deleted
+    assert crictl("rmp", "-a").returncode == 1
+    assert crictl("rmp", "-fa").stdout.count("Removed sandbox") == 2
+    assert not node.runtime.ListPodSandbox(cri.ListPodSandboxRequest()).items
+    assert json.loads(crictl("version", "-o", "json").stdout)["runtimeApiVersion"] == "v1"
 
 
 def main(results: Path) -> None:

@@ -15,6 +15,7 @@ from kubette.runtime import (
     cgroups,
     containers,
     events,
+    executions,
     image_catalogue,
     image_service,
     images,
@@ -40,7 +41,8 @@ STOP_GRACE_S = 1.0
 class _Backend(streaming.Backend):
     """Streaming's way to containers and sandboxes."""
 
-    def __init__(self, pods: sandboxes.Sandboxes, kept: containers.Containers, init: init_units.Units) -> None:
+    def __init__(self, pods: sandboxes.Sandboxes, kept: containers.Containers, init: init_units.Units, executor: executions.Executor) -> None:
+        self._executor = executor
         self._sandboxes = pods
         self._containers = kept
         self._init = init
@@ -49,9 +51,7 @@ class _Backend(streaming.Backend):
     async def session(self, ticket: streaming.ExecTicket | streaming.AttachTicket) -> AsyncIterator[sessions.Session]:
         container = self._containers.store.require(ticket.container_id, "failed to find container")
         if isinstance(ticket, streaming.ExecTicket):
-            async with sessions.executing(
-                container, self._containers.spec_path(container), self._containers.identity(container), ticket.command
-            ) as execution:
+            async with self._executor.executing(container.status.pid, self._containers.spec_path(container), ticket.command) as execution:
                 yield execution
             return
         try:
@@ -140,8 +140,9 @@ async def serve(settings: settings_module.Settings) -> None:
     groups = cgroups.Cgroups()
     groups.sweep(now.wall())
     kept = containers.Containers(settings, pods, store, init, now, programs.PROGRAMS, groups)
-    server = streaming.Server(_Backend(pods, kept, init), now)
-    service = runtime_service.RuntimeService(pods, kept, network, broadcast, server, now, init.connected.is_set, groups.enforced)
+    executor = executions.Executor()
+    server = streaming.Server(_Backend(pods, kept, init, executor), now)
+    service = runtime_service.RuntimeService(pods, kept, network, broadcast, server, executor, now, init.connected.is_set, groups.enforced)
     grpc_server = _grpc_server({services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)})
     async with tasks.Scope() as scope, server.serving():
         scope.start(init.listen(), name="init")
@@ -156,4 +157,5 @@ async def serve(settings: settings_module.Settings) -> None:
             await scope.wait()
         finally:
             await grpc_server.stop(STOP_GRACE_S)
+            executor.close()
             Path(settings.address).unlink(missing_ok=True)

@@ -266,11 +266,6 @@ class Containers:
     def layer(self, container: records.Container) -> Path:
         return self._settings.layer(container.id)
 
-    def identity(self, container: records.Container) -> dict[str, Any]:
-        """Who the container's processes are, for a further one."""
-        process = dict(json.loads(self.spec_path(container).read_text())["process"])
-        return {key: value for key, value in process.items() if key not in ("argv", "env", "tty")}
-
     async def wait_exit(self, container: records.Container) -> int:
         """Block until the container has ended; answers its exit code."""
         if container.status.state == api_pb2.CONTAINER_RUNNING:

@@ -1,11 +1,10 @@
 """kubette-runc: turns a launch specification into a running container and is gone (runc's place).
 
     kubette-runc create SPEC.json                 ExecStart of a container's unit (Type=forking, PIDFile=)
-    kubette-runc exec SPEC.json PROCESS.json FD   a further process in a running container; stays, forwards its exit code
 
 `create` joins or makes the namespaces, forks the container's first process and waits until that process has been executed or has failed; a
 failure's text goes to the spec's `error_file`. The first process is PID 1 of its own PID namespace and, once the launcher is gone, a child of the
-machine's init, which holds its pipes and its exit. Only the standard library and `syscalls` are imported: this runs once a container and once a probe.
+machine's init, which holds its pipes and its exit. Only the standard library and `syscalls` are imported: `exec_helper` shares the last steps, and has to stay small.
 """
 
 import contextlib
@@ -15,7 +14,6 @@ import os
 import signal
 import socket
 import stat
-import struct
 import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
@@ -65,7 +63,7 @@ def _write(path: str, text: str) -> None:
         os.close(fd)
 
 
-def _join_cgroups(directories: list[str]) -> None:
+def join_cgroups(directories: list[str]) -> None:
     for directory in directories:
         with contextlib.suppress(OSError):  # a machine whose control groups are not ours to write
             _write(f"{directory}/cgroup.procs", "0")
@@ -153,7 +151,7 @@ def _find(program: str, path: str) -> str:
     raise LaunchError(f'exec: "{program}": executable file not found in $PATH')
 
 
-def _reset_signals() -> None:
+def reset_signals() -> None:
     for which in SIGNALS:
         with contextlib.suppress(OSError, ValueError):
             signal.signal(which, signal.SIG_DFL)
@@ -161,7 +159,7 @@ def _reset_signals() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, [])
 
 
-def _run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], None]) -> NoReturn:
+def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], None]) -> NoReturn:
     """Become the program: our own without exec (their imports are shared pages already), any other by exec."""
     environment: dict[str, str] = process["env"]
     argv: list[str] = process["argv"]
@@ -218,7 +216,7 @@ def _chdir(process: dict[str, Any], create: bool) -> None:
         raise LaunchError(f'mkdir/chdir to cwd ("{directory}") set in config.json failed: {os.strerror(error.errno or 0).lower()}') from error
 
 
-def _prepare(process: dict[str, Any], create_cwd: bool) -> None:
+def prepare(process: dict[str, Any], create_cwd: bool) -> None:
     """Everything between the namespaces and the program: user, directory, environment, limits."""
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
@@ -232,7 +230,7 @@ def _prepare(process: dict[str, Any], create_cwd: bool) -> None:
 def _first_process(spec: dict[str, Any], report: int) -> NoReturn:
     """In the forked child: the container's PID 1. Whatever fails is written to `report`."""
     try:
-        _reset_signals()
+        reset_signals()
         os.setsid()
         process = spec["process"]
         if spec["hostname"]:
@@ -246,10 +244,10 @@ def _first_process(spec: dict[str, Any], report: int) -> NoReturn:
         from kubette.runtime import rootfs
 
         rootfs.build(spec)
-        _prepare(process, create_cwd=not spec["root"]["readonly"])
+        prepare(process, create_cwd=not spec["root"]["readonly"])
         os.set_inheritable(report, False)
-        _close_others(report)
-        _run(process, spec["programs"], lambda: os.close(report))
+        close_others(report)
+        run(process, spec["programs"], lambda: os.close(report))
     except LaunchError as error:
         os.write(report, str(error).encode())
     except OSError as error:
@@ -275,7 +273,7 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     os.dup2(null, 1)
     os.dup2(null, 2)
     report = _move(report, 10)
-    _close_others(report, first=4)
+    close_others(report, first=4)
     os.set_inheritable(report, False)
     os.chdir("/")
     os.execve(spec["pause"], ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
@@ -287,7 +285,7 @@ def _move(fd: int, at_least: int) -> int:
     return fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, at_least)
 
 
-def _close_others(keep: int, first: int = 3) -> None:
+def close_others(keep: int, first: int = 3) -> None:
     os.closerange(first, keep)
     os.closerange(max(first, keep + 1), 1 << 16)
 
@@ -310,7 +308,7 @@ def create(spec_path: str) -> int:
         _release_terminal()
     read, report = os.pipe2(os.O_CLOEXEC)
     try:
-        _join_cgroups(spec["cgroups"])
+        join_cgroups(spec["cgroups"])
         _enter_namespaces(spec["namespaces"])
         pid = os.fork()
     except OSError as error:
@@ -332,99 +330,12 @@ def create(spec_path: str) -> int:
     return 0
 
 
-def _enter_container(pid: int) -> None:
-    """Join every namespace of a process that differs from ours, the mount namespace last."""
-    for name in ("net", "ipc", "uts", "pid", "mnt"):
-        theirs, ours = f"/proc/{pid}/ns/{name}", f"/proc/self/ns/{name}"
-        if os.stat(theirs).st_ino == os.stat(ours).st_ino:
-            continue
-        fd = os.open(theirs, os.O_RDONLY | os.O_CLOEXEC)
-        syscalls.setns(fd)
-        os.close(fd)
-
-
-def _terminal(process: dict[str, Any], control: int) -> None:
-    """A new terminal of the container's own devpts as standard streams; its master goes to the runtime."""
-    import fcntl
-    import pty
-    import termios
-
-    master, slave = pty.openpty()
-    if process.get("size"):
-        width, height = process["size"]
-        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", height, width, 0, 0))
-    with socket.socket(fileno=os.dup(control)) as runtime:
-        socket.send_fds(runtime, [b"t"], [master])
-    os.close(master)
-    for stream in range(3):
-        os.dup2(slave, stream)
-    _controlling_terminal(0)
-
-
-def execute(spec_path: str, process_path: str, control_fd: int) -> int:
-    """Run a further process in a running container and answer its exit code (128 + signal when killed).
-
-    `control_fd` is a socket of the runtime: `t` with a descriptor is the terminal's master, `E…` why nothing was executed, and its end says
-    that the process runs.
-    """
-    spec, process = _read(spec_path), _read(process_path)
-    control = _move(control_fd, 10)
-    os.close(control_fd)
-    read, report = os.pipe2(os.O_CLOEXEC)
-    failure = b""
-    pid = 0
-    try:
-        _join_cgroups(spec["cgroups"])
-        _enter_container(int(process["pid"]))
-        pid = os.fork()
-    except OSError as error:
-        failure = (error.strerror or str(error)).encode()
-    if not failure and pid == 0:
-        _further_process(spec, process, report, control)
-    os.close(report)
-    null = os.open("/dev/null", os.O_RDWR)
-    for stream in range(3):  # only the process itself holds the session's streams: their end is its end
-        os.dup2(null, stream)
-    for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
-        signal.signal(which, lambda *_: os.kill(pid, signal.SIGKILL) if pid else None)
-    while chunk := os.read(read, 4096):
-        failure += chunk
-    if failure:
-        os.write(control, b"E" + failure)
-    os.close(control)
-    if not pid:
-        return EXEC_FAILED
-    _, status = os.waitpid(pid, 0)
-    return os.WEXITSTATUS(status) if os.WIFEXITED(status) else 128 + os.WTERMSIG(status)
-
-
-def _further_process(spec: dict[str, Any], process: dict[str, Any], report: int, control: int) -> NoReturn:
-    """In the forked child of `exec`."""
-    try:
-        _reset_signals()
-        os.setsid()
-        if process["tty"]:
-            _terminal(process, control)
-        _prepare(process, create_cwd=False)
-        report = _move(report, 11)
-        os.close(control)
-        _close_others(report)
-        _run(process, spec["programs"], lambda: os.close(report))
-    except LaunchError as error:
-        os.write(report, str(error).encode())
-    except OSError as error:
-        os.write(report, (error.strerror or str(error)).encode())
-    os._exit(EXEC_FAILED)
-
-
 def main(argv: Sequence[str] | None = None) -> int:
     """The program."""
     words = list(sys.argv[1:] if argv is None else argv)
     if len(words) == 2 and words[0] == "create":
         return create(words[1])
-    if len(words) == 4 and words[0] == "exec" and words[3].isdigit():
-        return execute(words[1], words[2], int(words[3]))
-    print("usage: kubette-runc create SPEC | exec SPEC PROCESS CONTROL_FD", file=sys.stderr)
+    print("usage: kubette-runc create SPEC", file=sys.stderr)
     return errno.EINVAL
 
 

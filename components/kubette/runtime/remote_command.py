@@ -98,23 +98,21 @@ async def serve(
 
 
 async def _carry(client: Client, open_session: SessionOpener, reports_exit: bool) -> None:
-    async with tasks.Scope() as group:
-        try:
-            async with open_session() as session:
-                incoming = group.start(_pump_input(client, session))
-                outgoing = group.start(_pump_output(client, session))
-                # A client that goes away ends the session; so does the end of the output.
-                await asyncio.wait({incoming, outgoing}, return_when=asyncio.FIRST_COMPLETED)
-                if outgoing.done():
-                    code = await session.wait() if reports_exit else 0
-                    await client.finish(status(code), code)
-                    with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(FAREWELL_S):
-                            await asyncio.wait({incoming})
-                outgoing.cancel()
-                incoming.cancel()
-        except CriError as error:
-            await client.finish(failure(error.message), None)
+    try:
+        # In this order: nobody waits for the session's streams any more when they are closed.
+        async with open_session() as session, tasks.Scope() as group:
+            incoming = group.start(_pump_input(client, session))
+            outgoing = group.start(_pump_output(client, session))
+            # A client that goes away ends the session; so does the end of the output.
+            await asyncio.wait({incoming, outgoing}, return_when=asyncio.FIRST_COMPLETED)
+            if outgoing.done():
+                code = await session.wait() if reports_exit else 0
+                await client.finish(status(code), code)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(FAREWELL_S):
+                        await asyncio.wait({incoming})
+    except CriError as error:
+        await client.finish(failure(error.message), None)
 
 
 async def _pump_input(client: Client, session: sessions.Session) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import containers, events, pod_network, records, sandboxes, sessions, stats, streaming
+from kubette.runtime import containers, events, executions, pod_network, records, sandboxes, sessions, stats, streaming
 from kubette.runtime.errors import CriError
 from kubette.stdx import clock
 
@@ -29,6 +29,7 @@ class RuntimeService:
         network: pod_network.PodNetwork,
         broadcast: events.Broadcast,
         server: streaming.Server,
+        executor: executions.Executor,
         now: clock.Clock,
         init_connected: Callable[[], bool],
         enforced: list[str],
@@ -38,6 +39,7 @@ class RuntimeService:
         self._network = network
         self._events = broadcast
         self._streaming = server
+        self._executor = executor
         self._clock = now
         self._init_connected = init_connected
         self._enforced = enforced
@@ -221,8 +223,8 @@ class RuntimeService:
 
     async def ExecSync(self, request: api_pb2.ExecSyncRequest) -> api_pb2.ExecSyncResponse:
         container = self._running(request.container_id)
-        stdout, stderr, code = await sessions.run_to_end(
-            container, self._containers.spec_path(container), self._containers.identity(container), list(request.cmd), float(request.timeout)
+        stdout, stderr, code = await self._executor.run_to_end(
+            container.status.pid, self._containers.spec_path(container), list(request.cmd), float(request.timeout)
         )
         return api_pb2.ExecSyncResponse(stdout=stdout, stderr=stderr, exit_code=code)
 

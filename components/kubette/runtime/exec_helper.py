@@ -1,0 +1,165 @@
+"""The parent of further processes in containers (`kubette-runc exec`, in the place of upstream's shim): an exec costs one fork of a small process.
+
+The runtime cannot fork them itself: it has threads, and is ten times as large. It starts this helper at its first exec, and both end together.
+Standard input is a socket; each message on it is one exec, and consists of the descriptors of `Order`.
+
+Everything is imported beforehand: in a container there may be no Python, or one that is not to be trusted with the machine's rights.
+"""
+
+import array
+import contextlib
+import fcntl
+import gc
+import json
+import os
+import select
+import signal
+import socket
+import termios
+from typing import Any, NamedTuple, NoReturn
+
+from kubette.runtime import launcher, syscalls
+from kubette.stdx import descriptors
+
+TERMINAL, FAILURE = b"t", b"E"
+
+
+class Order(NamedTuple):
+    """The descriptors of one exec."""
+
+    life: int  # a socket that is told the exit code, in one byte; when its other end hangs up the process is killed
+    start: int  # a socket that is told TERMINAL with the master's descriptor, or FAILURE and why; its end says that the process runs
+    request: int  # a file of JSON: `pid` of the container's first process, and `process`, `programs`, `cgroups` as in its specification
+    stdin: int
+    stdout: int
+    stderr: int
+
+
+class _Children:
+    """The processes that run, each with its `life`."""
+
+    def __init__(self, poll: select.poll) -> None:
+        self._poll = poll
+        self._running: dict[int, tuple[int, int]] = {}  # pid and life, by the descriptor of the process
+        self._wanted: dict[int, int] = {}  # pid by life, until the runtime hangs up
+
+    def add(self, pid: int, life: int) -> None:
+        ended = descriptors.pidfd_open(pid)
+        self._running[ended], self._wanted[life] = (pid, life), pid
+        for fd in (ended, life):
+            self._poll.register(fd, select.POLLIN)
+
+    def attend(self, fd: int) -> None:
+        """One of their descriptors has become readable."""
+        self._poll.unregister(fd)
+        if fd in self._wanted:
+            os.kill(self._wanted.pop(fd), signal.SIGKILL)
+            return
+        pid, life = self._running.pop(fd)
+        code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        if self._wanted.pop(life, None):
+            self._poll.unregister(life)
+        _tell(life, bytes([code if code >= 0 else 128 - code]))
+        os.close(life)
+        os.close(fd)
+
+    def kill(self) -> None:
+        for pid in self._wanted.values():
+            os.kill(pid, signal.SIGKILL)
+
+
+def serve(orders: socket.socket) -> None:
+    """Until the runtime is gone."""
+    poll = select.poll()
+    poll.register(orders, select.POLLIN)
+    children = _Children(poll)
+    own_pids = os.open("/proc/self/ns/pid", os.O_RDONLY)
+    while True:
+        # One at a time: attending to it closes descriptors, whose numbers the next order brings again.
+        fd, _ = poll.poll()[-1]
+        if fd != orders.fileno():
+            children.attend(fd)
+            continue
+        message, fds, _, _ = socket.recv_fds(orders, 1, len(Order._fields))
+        if not message:
+            children.kill()
+            return
+        order = Order(*fds)
+        try:
+            children.add(_fork(order, own_pids), order.life)
+            fds.remove(order.life)
+        except OSError as error:
+            _tell(order.start, FAILURE + _words(error))
+        for each in fds:
+            os.close(each)
+
+
+def _tell(fd: int, message: bytes) -> None:
+    with contextlib.suppress(OSError):  # nobody waits for it any more
+        os.write(fd, message)
+
+
+def _words(error: Exception) -> bytes:
+    return str(error.strerror if isinstance(error, OSError) and error.strerror else error).encode(errors="replace")
+
+
+def _fork(order: Order, own_pids: int) -> int:
+    request = json.loads(os.pread(order.request, os.fstat(order.request).st_size, 0))
+    _join(request["pid"], "pid")  # it holds for children alone
+    try:
+        return os.fork() or _further_process(order, request)
+    finally:
+        syscalls.setns(own_pids)
+
+
+def _join(pid: int, namespace: str) -> None:
+    fd = os.open(f"/proc/{pid}/ns/{namespace}", os.O_RDONLY)
+    try:
+        syscalls.setns(fd)
+    finally:
+        os.close(fd)
+
+
+def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
+    """In the forked child."""
+    try:
+        process = request["process"]
+        for stream, fd in enumerate((order.stdin, order.stdout, order.stderr)):
+            os.dup2(fd, stream)
+        os.set_inheritable(order.start, False)
+        launcher.close_others(order.start)
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+        os.setsid()
+        launcher.join_cgroups(request["cgroups"])
+        for namespace in ("net", "ipc", "uts", "mnt"):  # the last one takes the machine's /proc away
+            _join(request["pid"], namespace)
+        if process["tty"]:
+            _open_terminal(order.start)
+        launcher.prepare(process, create_cwd=False)
+        launcher.run(process, request["programs"], lambda: os.close(order.start))
+    except Exception as error:
+        _tell(order.start, FAILURE + _words(error))
+    finally:
+        os._exit(launcher.EXEC_FAILED)
+
+
+def _open_terminal(start: int) -> None:
+    """A new terminal of the container's own devpts as standard streams; its master goes to the runtime."""
+    master, slave = os.openpty()
+    with socket.socket(fileno=os.dup(start)) as runtime:
+        runtime.sendmsg([TERMINAL], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [master]))])
+    for stream in range(3):
+        os.dup2(slave, stream)
+    os.close(master)
+    os.close(slave)
+    fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+
+
+if __name__ == "__main__":
+    import setproctitle
+
+    setproctitle.setproctitle("kubette-runc exec")
+    launcher.reset_signals()
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+    gc.freeze()
+    serve(socket.socket(fileno=0))
