@@ -20,7 +20,7 @@ _SET_INTERVAL, _SET_MAP, _SET_TIMEOUT, _SET_FROM_PACKETS, _ELEMENT_IS_END = 4, 8
 _TYPE_ADDRESS, _TYPE_PROTOCOL, _TYPE_PORT = 7, 12, 13  # nft's names for keys: shown by the program, of no meaning to the kernel
 _DATA_VERDICT = 0xFFFFFF00
 _VERDICT, _REGISTER, _NEXT_REGISTER, _THIRD_REGISTER = 0, 1, 9, 10  # each of the last has the four bytes after those of the one before
-_MARK, _PROTOCOL = 3, 16  # of `meta`
+_MARK, _INPUT_DEVICE, _OUTPUT_DEVICE, _PROTOCOL = 3, 6, 7, 16  # of `meta`
 _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
@@ -233,6 +233,12 @@ def lead_to(address: str, port: int) -> Expression:
     return where + _expression("nat", _number(1, 1), _number(2, socket.AF_INET), _number(3, _REGISTER), _number(5, _NEXT_REGISTER))
 
 
+def hand_to(address: str, port: int) -> Expression:
+    """TPROXY: the packet goes, unchanged, to the transparent socket that listens there."""
+    where = _value(_REGISTER, socket.inet_aton(address)) + _value(_NEXT_REGISTER, struct.pack("!H", port))
+    return where + _expression("tproxy", _number(1, socket.AF_INET), _number(2, _REGISTER), _number(3, _NEXT_REGISTER))
+
+
 def masquerade() -> Expression:
     """With a source port by chance: two flows that are made at once do not want the same one."""
     return _expression("masq", _number(1, 16))
@@ -240,6 +246,20 @@ def masquerade() -> Expression:
 
 def _value(register: int, value: bytes) -> Expression:
     return _expression("immediate", _number(1, register), _nest(2, _attribute(1, value)))
+
+
+def comes_by(device: str) -> Expression:
+    return _expression("meta", _number(2, _INPUT_DEVICE), _number(1, _REGISTER)) + equals(device.encode() + b"\0")
+
+
+def leaves_by(device: str) -> Expression:
+    return _expression("meta", _number(2, _OUTPUT_DEVICE), _number(1, _REGISTER)) + equals(device.encode() + b"\0")
+
+
+def tcp_flags(among: int, wanted: int) -> Expression:
+    """Passes TCP segments in which, among some flags, just these are set."""
+    (first_byte,) = struct.unpack("=I", bytes([among, 0, 0, 0]))
+    return protocol() + equals(PROTOCOLS["TCP"]) + _payload(2, 13, 1) + masked(first_byte) + equals(bytes([wanted]))
 
 
 def is_new() -> Expression:
