@@ -1,13 +1,12 @@
-"""Which resources a server has: every group in its preferred version (client-go's discovery client, restmapper)."""
+"""Which resources a server has: each in the most preferred version that has it (client-go's discovery client, restmapper)."""
 
-import asyncio
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.apimachinery.status import ApiError
 from kubette.client.resources import Discovered, Resource
 from kubette.client.rest import Client
-from kubette.client.transport import TransportError
+
+_AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
 
 @dataclass(slots=True)
@@ -23,36 +22,31 @@ class Discovery:
         candidates = [d.resource for d in self.resources if d.resource.group == group and d.resource.kind == kind]
         return next((r for r in candidates if r.api_version == api_version), candidates[0] if candidates else None)
 
+    def by_name(self, group_resource: str) -> Discovered | None:
+        return next((one for one in self.resources if one.resource.group_resource == group_resource), None)
+
 
 async def discover(client: Client) -> Discovery:
     """Ask the server. Raises when not even the list of groups can be had."""
-    groups = await client.request("GET", "/apis")
-    versions = ["v1", *(g["preferredVersion"]["groupVersion"] for g in groups.get("groups") or [])]
     found = Discovery()
-    answers = await asyncio.gather(*(_ask(client, v) for v in versions))
-    for group_version, answer in zip(versions, answers, strict=True):
-        if isinstance(answer, Exception):
-            found.failed[group_version] = str(answer)
-        else:
-            found.resources += _read(group_version, answer)
+    for path in ("/api", "/apis"):
+        for group in (await client.request("GET", path, accept=_AGGREGATED)).get("items") or ():
+            _add_group(found, group)
     return found
 
 
-async def _ask(client: Client, group_version: str) -> dict[str, Any] | Exception:
-    try:
-        return await client.request("GET", f"/apis/{group_version}" if "/" in group_version else f"/api/{group_version}")
-    except (ApiError, TransportError) as error:
-        return error
-
-
-def _read(group_version: str, answer: dict[str, Any]) -> list[Discovered]:
-    default_group, _, default_version = group_version.rpartition("/")
-    found = []
-    for one in answer.get("resources") or []:
-        if "/" in one["name"]:
-            continue  # a subresource
-        resource = Resource(
-            one.get("group") or default_group, one.get("version") or default_version, one["name"], one["kind"], bool(one["namespaced"])
-        )
-        found.append(Discovered(resource, frozenset(one.get("verbs") or ())))
-    return found
+def _add_group(found: Discovery, group: dict[str, Any]) -> None:
+    """Its versions come by preference; the kinds of a group need not all have the same."""
+    name = (group.get("metadata") or {}).get("name", "")
+    seen: set[str] = set()
+    for version in group.get("versions") or ():
+        if version.get("freshness") == "Stale":
+            group_version = f"{name}/{version['version']}"
+            found.failed[group_version] = f"stale GroupVersion discovery: {group_version}"
+            continue
+        for one in version.get("resources") or ():
+            kind = (one.get("responseKind") or {}).get("kind")  # none where only subresources are served
+            if kind and one["resource"] not in seen:
+                seen.add(one["resource"])
+                resource = Resource(name, version["version"], one["resource"], kind, one.get("scope") == "Namespaced")
+                found.resources.append(Discovered(resource, frozenset(one.get("verbs") or ())))

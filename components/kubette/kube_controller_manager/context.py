@@ -14,6 +14,7 @@ from kubette.client.rest import Client
 from kubette.client.store import IndexFunction
 from kubette.component_base import metrics
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_controller_manager.served_kinds import ServedKinds
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
 
@@ -33,6 +34,14 @@ class Context:
     rng: random.Random = field(default_factory=random.Random)
     _recorders: dict[str, Recorder] = field(default_factory=dict)
     _queues: QueueMetrics | None = None
+    _served_kinds: ServedKinds | None = None
+
+    def served_kinds(self) -> ServedKinds:
+        """They are followed from the moment they are asked for."""
+        if self._served_kinds is None:
+            self._served_kinds = ServedKinds(self.root)
+            self.scope.start(self._served_kinds.run(), "served kinds")
+        return self._served_kinds
 
     def informer(self, resource: Resource, indexers: dict[str, IndexFunction] | None = None, **selection: Any) -> Informer:
         return self.informers.informer(resource, indexers=indexers, **selection)

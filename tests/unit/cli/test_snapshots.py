@@ -68,6 +68,8 @@ def test_keys_are_objects() -> None:
         ("/registry/events/default/web.1", "events", "default/web.1"),
         ("/registry/leases/kube-node-lease/node01", "leases.coordination.k8s.io", "kube-node-lease/node01"),
         ("/registry/masterleases/192.168.56.11", "masterleases", "192.168.56.11"),
+        ("/registry/example.com/widgets/default/one", "widgets.example.com", "default/one"),
+        ("/registry/example.com/planets/mars", "planets.example.com", "mars"),
         ("mine", "key", "mine"),
     ):
         assert loss.object_of(key) == (resource, name)

@@ -15,6 +15,12 @@ class Never:
         await asyncio.Event().wait()
 
 
+class Known:
+    async def wait_known(self) -> None: ...
+
+    def on_change(self, handler: Any) -> None: ...
+
+
 class Begun:
     def __init__(self) -> None:
         self.event = asyncio.Event()
@@ -28,8 +34,9 @@ class Collector(GarbageCollector):
 
     def __init__(self, controller: Any) -> None:
         self._monitors, self._controller = {None: Never()}, controller  # type: ignore[dict-item]
+        self._kinds = Known()
 
-    async def _sync_monitors(self, scope: Any) -> None: ...
+    def _sync_monitors(self, scope: Any) -> None: ...
 
 
 @pytest.mark.looptime

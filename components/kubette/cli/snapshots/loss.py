@@ -41,6 +41,8 @@ def object_of(key: str) -> tuple[str, str]:
         if path.startswith(prefix + "/"):
             return resource, path[len(prefix) + 1 :]
     parts = path.split("/")
+    if parts[0] == "registry" and len(parts) > 3 and "." in parts[1]:  # of a custom kind: its group comes first
+        return f"{parts[2]}.{parts[1]}", "/".join(parts[3:])
     if parts[0] == "registry" and len(parts) > 2:
         return parts[1], "/".join(parts[2:])
     return "key", key

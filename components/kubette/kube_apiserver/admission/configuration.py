@@ -81,5 +81,9 @@ def _read_beside(path: Path) -> Any:
         raise _unreadable(f"{error}: from file {path}") from error
 
 
+def unusable(plugin: str, why: object) -> StartupError:
+    return StartupError(f'failed to apply admission: couldn\'t init admission plugin "{plugin}": {why}')
+
+
 def _unreadable(why: str) -> StartupError:
     return StartupError(f"failed to apply admission: failed to read plugin config: {why}")

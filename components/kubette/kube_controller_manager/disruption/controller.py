@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta, selectors
+from kubette.apimachinery import meta, selectors, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
@@ -21,6 +21,7 @@ class DisruptionController:
         self._client = context.client_of("disruption-controller")
         self._recorder = context.recorder("controllermanager", self._client)
         self._clock = context.clock
+        self._kinds = context.served_kinds()
         self._budgets = context.informer(resources.PODDISRUPTIONBUDGETS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
         self._scales: dict[str, Informer] = {
@@ -50,24 +51,40 @@ class DisruptionController:
         members = [p for p in candidates if selector.matches(meta.labels(p)) and not pods.is_terminal(p)]
         if not members:
             self._recorder.event(budget, events.NORMAL, "NoPods", "No matching pods found")
-        scale = self._expected_scale(budget, members) if plan.needs_scale(budget) else 0
+        scale = await self._expected_scale(budget, members) if plan.needs_scale(budget) else 0
         now = self._clock.wall()
         found, recheck = plan.new_status(budget, members, scale, now)
         if not plan.same(objects.status(budget), found):
             await self._client.update(resources.PODDISRUPTIONBUDGETS, objects.with_status(budget, found), "status")
         return Result(max(0.0, recheck - now)) if recheck is not None else DONE
 
-    def _expected_scale(self, budget: Object, members: list[Object]) -> int:
+    async def _expected_scale(self, budget: Object, members: list[Object]) -> int:
         """The replicas of every controller that has a pod here; a pod without one counts for nothing, and is said."""
         scales: dict[str, int] = {}
         for pod in members:
-            owner = self._scaled_owner(meta.namespace(pod), meta.controller_of(pod))
+            ref = meta.controller_of(pod)
+            if ref is not None and ref["uid"] in scales:
+                continue
+            owner = self._scaled_owner(meta.namespace(pod), ref) or await self._custom_scale(meta.namespace(pod), ref)
             if owner is None:
                 message = f"Pods selected by this PodDisruptionBudget (selector: {objects.spec(budget).get('selector')}) were found to be unmanaged."
                 self._recorder.event(budget, events.WARNING, "UnmanagedPods", message)
                 continue
-            scales[meta.uid(owner)] = int(objects.spec(owner).get("replicas", 1))
+            scales[meta.uid(owner)] = int(objects.spec(owner).get("replicas", 0))
         return sum(scales.values())
+
+    async def _custom_scale(self, namespace: str, ref: Object | None) -> Object | None:
+        """The Scale of a controller of any other kind that has one."""
+        await self._kinds.wait_known()
+        if ref is None or (resource := self._kinds.current.by_kind(ref["apiVersion"], ref["kind"])) is None:
+            return None
+        try:
+            scale = await self._client.get(resource, namespace, ref["name"], "scale")
+        except status.ApiError as error:
+            if status.is_not_found(error):
+                return None
+            raise
+        return scale if meta.uid(scale) == ref["uid"] else None
 
     def _scaled_owner(self, namespace: str, ref: Object | None) -> Object | None:
         """The controller with a scale: of a Deployment's ReplicaSet it is the Deployment."""

@@ -10,10 +10,9 @@ from typing import Any
 
 from kubette.apimachinery import meta, status
 from kubette.client.controller import DONE, Result
-from kubette.client.discovery import Discovery, discover
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
-from kubette.client.rest import FAILURES, PatchType
+from kubette.client.rest import PatchType
 from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.garbage_collector import graph
@@ -23,9 +22,8 @@ Object = dict[str, Any]
 
 log = logs.logger(__name__)
 
-DISCOVERY_PERIOD_S = 30.0
 INITIAL_SYNC_TIMEOUT_S = 30.0  # upstream's initialSyncTimeout
-ABSENT_OWNERS_MAX = 500
+ABSENT_OWNERS_MAX = 5000
 IGNORED = frozenset({("", "events"), ("events.k8s.io", "events")})
 
 
@@ -40,7 +38,7 @@ class GarbageCollector:
         self._client = context.client_of("generic-garbage-collector")
         self._context = context
         self._graph = graph.Graph()
-        self._discovery = Discovery()
+        self._kinds = context.served_kinds()
         self._monitors: dict[Resource, Informer] = {}
         self._monitor_tasks: dict[Resource, asyncio.Task[Any]] = {}
         self._absent: OrderedDict[tuple[str, ...], None] = OrderedDict()
@@ -48,7 +46,9 @@ class GarbageCollector:
 
     async def run(self) -> None:
         async with Scope() as scope:
-            await self._sync_monitors(scope)
+            await self._kinds.wait_known()
+            self._sync_monitors(scope)
+            self._kinds.on_change(lambda: self._sync_monitors(scope))
             # Judging before everything has been seen once would only cause questions to the server. But one kind that cannot be listed, because an object
             # of it cannot be decrypted, does not keep the others waiting for ever.
             try:
@@ -57,33 +57,19 @@ class GarbageCollector:
                         await informer.wait_synced()
             except TimeoutError:
                 log.warning("Not all resource monitors could be synced, proceeding anyways")
-            scope.start(self._keep_monitors(scope), "garbage collector discovery")
             scope.start(self._controller.run(), "garbage collector")
             await scope.wait()
 
     # Monitors
 
-    async def _keep_monitors(self, scope: Scope) -> None:
-        while True:
-            await asyncio.sleep(DISCOVERY_PERIOD_S)
-            await self._sync_monitors(scope)
-
-    async def _sync_monitors(self, scope: Scope) -> None:
-        """Follow the kinds the server has; kinds of a group that cannot be asked stay as they are."""
-        try:
-            found = await discover(self._client)
-        except FAILURES as error:
-            log.error("Discovery failed", err=error)
-            return
-        wanted = {
-            d.resource for d in found.resources if {"delete", "list", "watch"} <= d.verbs and (d.resource.group, d.resource.resource) not in IGNORED
-        }
-        self._discovery = found
+    def _sync_monitors(self, scope: Scope) -> None:
+        """Follow the kinds the server has."""
+        served = self._kinds.current.resources
+        wanted = {d.resource for d in served if {"delete", "list", "watch"} <= d.verbs and (d.resource.group, d.resource.resource) not in IGNORED}
+        for resource in set(self._monitors) - wanted:
+            self._stop_monitor(resource)
         for resource in sorted(wanted - set(self._monitors), key=lambda r: r.group_resource):
             self._start_monitor(resource, scope)
-        for resource in set(self._monitors) - wanted:
-            if resource.api_version not in found.failed:
-                self._stop_monitor(resource)
 
     def _start_monitor(self, resource: Resource, scope: Scope) -> None:
         shared = self._context.informers.find(resource)
@@ -94,7 +80,7 @@ class GarbageCollector:
         else:
             informer = shared
         self._monitors[resource] = informer
-        informer.add_handler(Handler(lambda o: self._put(resource, o), lambda _, o: self._put(resource, o), lambda o: self._remove(o)))
+        informer.add_handler(Handler(lambda o: self._put(resource, o), lambda _, o: self._put(resource, o), lambda o: self._deleted(resource, o)))
 
     def _stop_monitor(self, resource: Resource) -> None:
         informer = self._monitors.pop(resource)
@@ -107,6 +93,17 @@ class GarbageCollector:
     def _put(self, resource: Resource, obj: Object) -> None:
         for uid in self._graph.put(graph.node_of(resource, obj)):
             self._controller.enqueue_key(uid)
+
+    def _deleted(self, resource: Resource, obj: Object) -> None:
+        if self._graph.dependents(meta.uid(obj)):
+            # Nobody could be asked later if its kind goes with it.
+            self._note_absent((resource.group, resource.kind, meta.name(obj), meta.uid(obj)))
+        self._remove(obj)
+
+    def _note_absent(self, reference: tuple[str, ...]) -> None:
+        self._absent[reference] = None
+        if len(self._absent) > ABSENT_OWNERS_MAX:
+            self._absent.popitem(last=False)
 
     def _remove(self, obj: Object) -> None:
         for uid in self._graph.remove(meta.uid(obj)):
@@ -179,7 +176,9 @@ class GarbageCollector:
         meant = (node.namespace, *(owner[field] for field in ("apiVersion", "kind", "name", "uid")))
         if meant in self._absent:
             return None
-        resource = self._discovery.by_kind(owner["apiVersion"], owner["kind"])
+        resource = self._kinds.current.by_kind(owner["apiVersion"], owner["kind"])
+        if resource is None and (owner["apiVersion"].rpartition("/")[0], owner["kind"], owner["name"], owner["uid"]) in self._absent:
+            return None
         if resource is None:
             # An unknown kind proves nothing: its API may be down, or not installed yet.
             raise status.ApiError(404, "NotFound", f"no matches for kind {owner['kind']!r} in version {owner['apiVersion']!r}")
@@ -188,9 +187,7 @@ class GarbageCollector:
             return {"metadata": {"uid": owner["uid"]}}  # an invalid reference must never cause a deletion
         found = await self._read(resource, node.namespace if resource.namespaced else "", owner["name"])
         if found is None or meta.uid(found) != owner["uid"]:
-            self._absent[meant] = None
-            if len(self._absent) > ABSENT_OWNERS_MAX:
-                self._absent.popitem(last=False)
+            self._note_absent(meant)
             return None
         return found
 

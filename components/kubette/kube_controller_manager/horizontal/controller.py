@@ -7,7 +7,7 @@ from typing import Any
 from kubette.apimachinery import meta, quantity, selectors, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.client.discovery import Discovery, discover
+from kubette.client.discovery import discover
 from kubette.client.informer import Handler
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES
@@ -54,7 +54,7 @@ class HorizontalController:
         self.pods = context.informer(resources.PODS)
         self.histories: dict[str, behavior.History] = {}
         self.selectors: dict[str, selectors.Selector] = {}
-        self._discovery = Discovery()
+        self._kinds = context.served_kinds()
         caches = (self._autoscalers, self.pods)
         self._controller = context.controller("horizontalpodautoscaler", self.reconcile, caches, options.concurrent_horizontal_pod_autoscaler_syncs)
         enqueue = self._controller.enqueue
@@ -82,10 +82,8 @@ class HorizontalController:
 
     async def resource_of(self, api_version: str, kind: str) -> Resource:
         """Raises NoMetrics for a kind that the server does not have."""
-        found = self._discovery.by_kind(api_version, kind)
-        if found is None:
-            self._discovery = await discover(self.client)
-            found = self._discovery.by_kind(api_version, kind)
+        # A kind may be as new as its autoscaler.
+        found = self._kinds.current.by_kind(api_version, kind) or (await discover(self.client)).by_kind(api_version, kind)
         if found is None:
             raise NoMetrics(f'no matches for kind "{kind}" in version "{api_version}"')
         return found

@@ -68,7 +68,7 @@ class NamespaceController:
         except FAILURES as error:
             remains.discovery_failed = {"": str(error)}
             return remains
-        remains.discovery_failed = found.failed
+        remains.discovery_failed = plan.hindrances(found.failed)
         for group in plan.order(found.resources):
             limit = asyncio.Semaphore(PARALLEL_KINDS)
             await asyncio.gather(*(self._empty_kind(limit, namespace, d, remains) for d in group))

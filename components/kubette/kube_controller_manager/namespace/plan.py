@@ -27,6 +27,11 @@ class Remains:
         return not (self.counts or self.errors or self.discovery_failed)
 
 
+def hindrances(failed: Mapping[str, str]) -> dict[str, str]:
+    """The group-versions that cannot be asked and may have objects. Upstream waits for the resource metrics too, of which none can be deleted."""
+    return {group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")}
+
+
 def order(found: Sequence[Discovered]) -> list[list[Discovered]]:
     """Pods first and alone: nothing they rely on (network policies, secrets) may vanish under running pods."""
     deletable = [d for d in found if d.resource.namespaced and "delete" in d.verbs and ("list" in d.verbs or "deletecollection" in d.verbs)]
@@ -41,7 +46,8 @@ def _listed(pairs: Mapping[str, Any], joint: str, ending: str = "") -> str:
 def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
     """Per condition: its type, the reason and text of trouble (empty for none), the reason and text of none."""
     failed, errors = remains.discovery_failed, remains.errors
-    discovery = f"Discovery failed for some groups, {len(failed)} failing: {_listed(failed, ': ')}" if failed else ""
+    incomplete = f"unable to retrieve the complete list of server APIs: {_listed(failed, ': ')}"
+    discovery = f"Discovery failed for some groups, {len(failed)} failing: {incomplete}" if failed else ""
     content = f"Failed to delete all resource types, {len(errors)} remaining: {', '.join(sorted(errors))}" if errors else ""
     remaining = f"Some resources are remaining: {_listed(remains.counts, ' has ', ' resource instances')}" if remains.counts else ""
     held = f"Some content in the namespace has finalizers remaining: {_listed(remains.finalizers, ' in ', ' resource instances')}"

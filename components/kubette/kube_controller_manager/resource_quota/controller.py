@@ -9,20 +9,15 @@ from typing import Any
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.client.discovery import Discovery, discover
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
-from kubette.client.rest import FAILURES
 from kubette.client.store import by_namespace
-from kubette.component_base import logs
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_quota import usage
 from kubette.stdx.tasks import Scope
 
 Object = dict[str, Any]
-
-log = logs.logger(__name__)
 
 NAMESPACE = "namespace"
 # Several objects often come or go together; and what admission has just counted may not be in our caches yet.
@@ -40,7 +35,9 @@ class ResourceQuotaController:
         )
         self._quotas.add_handler(Handler(self._controller.enqueue, self._quota_updated))
         self._caches: dict[str, Informer] = {}  # of the kinds that some quota counts, by group-resource
-        self._discovery = Discovery()
+        self._monitors: dict[str, asyncio.Task[None]] = {}
+        self._kinds = context.served_kinds()
+        self._kinds.on_change(self._kinds_changed)
 
     def _quota_updated(self, old: Object, new: Object) -> None:
         if objects.spec(old) != objects.spec(new):
@@ -64,44 +61,55 @@ class ResourceQuotaController:
     async def _resync(self) -> None:
         while True:
             await asyncio.sleep(self._period_s)
-            for quota in self._quotas.list():
-                self._controller.enqueue(quota)
+            self._enqueue_all()
+
+    def _enqueue_all(self) -> None:
+        for quota in self._quotas.list():
+            self._controller.enqueue(quota)
 
     async def reconcile(self, key: str) -> Result:
         quota = self._quotas.get(key)
         if quota is None:
             return DONE
         hard = objects.spec(quota).get("hard") or {}
-        contents = {name: await self._contents(name, meta.namespace(quota)) for name in sorted(usage.needed_resources(hard))}
-        found = {"hard": hard, "used": usage.used(quota, contents)}
+        await self._kinds.wait_known()
+        caches = {name: self._caches.get(name) or self._follow(name) for name in sorted(usage.needed_resources(hard))}
+        filled = {name: cache for name, cache in caches.items() if cache is not None and cache.has_synced}
+        contents = {name: cache.store.by_index(NAMESPACE, meta.namespace(quota)) for name, cache in filled.items()}
+        unknown = [name for name, cache in caches.items() if cache is not None and name not in filled]
+        found = {"hard": hard, "used": usage.used(quota, contents, unknown)}
         if found != {"hard": objects.status(quota).get("hard") or {}, "used": objects.status(quota).get("used") or {}}:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
         return DONE
 
-    async def _contents(self, group_resource: str, namespace: str) -> list[Object]:
-        cache = self._caches.get(group_resource) or await self._follow(group_resource)
-        return cache.store.by_index(NAMESPACE, namespace) if cache is not None else []
-
-    async def _follow(self, group_resource: str) -> Informer | None:
-        """A cache of a kind that a quota counts for the first time; None when there is no such kind: nothing of it is used."""
-        resource = self._known(group_resource)
+    def _follow(self, group_resource: str) -> Informer | None:
+        """A cache of a kind that a quota counts for the first time; None when there is no such kind."""
+        resource = self._served(group_resource)
         if resource is None:
-            try:
-                self._discovery = await discover(self._client)
-            except FAILURES as error:
-                log.error("Discovery failed", err=error)
-            resource = self._known(group_resource)
-        if resource is None or group_resource in self._caches:
-            return self._caches.get(group_resource)
+            return None
         cache = self._context.informers.find(resource)
-        if cache is None:
-            cache = Informer(self._client, resource, metadata_only=group_resource not in usage.WHOLE)
-            self._context.scope.start(cache.run(), f"quota {group_resource}")
+        is_own = cache is None
+        cache = self._caches[group_resource] = cache or Informer(self._client, resource, metadata_only=group_resource not in usage.WHOLE)
         cache.store.add_index(NAMESPACE, by_namespace)
-        self._caches[group_resource] = cache
-        await cache.wait_synced()
         cache.add_handler(Handler(self._changed, self._updated, self._changed))
+        self._monitors[group_resource] = self._context.scope.start(self._monitor(cache, is_own), f"quota {group_resource}")
         return cache
 
-    def _known(self, group_resource: str) -> Resource | None:
-        return next((d.resource for d in self._discovery.resources if d.resource.group_resource == group_resource), None)
+    async def _monitor(self, cache: Informer, is_own: bool) -> None:
+        """No worker waits for a cache: that of a kind whose conversion webhook is down is never filled."""
+        async with Scope() as scope:
+            if is_own:
+                scope.start(cache.run())
+            await cache.wait_synced()
+            self._enqueue_all()
+            await scope.wait()
+
+    def _kinds_changed(self) -> None:
+        for name in [name for name, cache in self._caches.items() if cache.resource != self._served(name)]:
+            del self._caches[name]
+            self._monitors.pop(name).cancel()
+        self._enqueue_all()
+
+    def _served(self, group_resource: str) -> Resource | None:
+        found = self._kinds.current.by_name(group_resource)
+        return found.resource if found is not None and {"list", "watch"} <= found.verbs else None

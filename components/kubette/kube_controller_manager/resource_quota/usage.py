@@ -5,7 +5,7 @@ from typing import Any
 
 from kubette.api import quota as counting
 from kubette.apimachinery import quantity
-from kubette.kube_controller_manager.objects import spec
+from kubette.kube_controller_manager.objects import spec, status
 
 Object = dict[str, Any]
 
@@ -31,8 +31,8 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
     return found
 
 
-def used(quota: Object, contents: Mapping[str, Sequence[Object]]) -> dict[str, str]:
-    """The `status.used` of a quota; `contents` are the namespace's objects by group-resource."""
+def used(quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = ()) -> dict[str, str]:
+    """The `status.used` of a quota; `contents` are the namespace's objects by group-resource. Of `unknown` kinds it says what it said."""
     total = {name: quantity.zero() for name in spec(quota).get("hard") or {}}
     for group_resource, found in contents.items():
         for obj in found:
@@ -40,4 +40,5 @@ def used(quota: Object, contents: Mapping[str, Sequence[Object]]) -> dict[str, s
                 for name, amount in counting.usage(group_resource, obj).items():
                     if name in total:
                         total[name] = total[name] + amount
-    return {name: str(amount) for name, amount in total.items()}
+    before = {name: amount for name, amount in (status(quota).get("used") or {}).items() if name in total}
+    return before | {name: str(amount) for name, amount in total.items() if needed_resources([name]).isdisjoint(unknown)}
