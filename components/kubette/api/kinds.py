@@ -245,6 +245,11 @@ _OTHERS = (
     _row("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies", "netpol"),
     _row("networking.k8s.io/v1", "ServiceCIDR", "servicecidrs", cluster=True, status=True, releases=(33, 99)),
     _row("node.k8s.io/v1", "RuntimeClass", "runtimeclasses", cluster=True),
+    _row("resource.k8s.io/v1", "DeviceClass", "deviceclasses", cluster=True, releases=(34, 99)),
+    _row("resource.k8s.io/v1", "DeviceTaintRule", "devicetaintrules", cluster=True, status=True, releases=(37, 99)),
+    _row("resource.k8s.io/v1", "ResourceClaim", "resourceclaims", status=True, releases=(34, 99)),
+    _row("resource.k8s.io/v1", "ResourceClaimTemplate", "resourceclaimtemplates", releases=(34, 99)),
+    _row("resource.k8s.io/v1", "ResourceSlice", "resourceslices", cluster=True, releases=(34, 99)),
     _row("scheduling.k8s.io/v1", "PriorityClass", "priorityclasses", "pc", cluster=True),
     _row("storage.k8s.io/v1", "CSIDriver", "csidrivers", cluster=True),
     _row("storage.k8s.io/v1", "CSINode", "csinodes", cluster=True),
@@ -277,6 +282,7 @@ _GROUP_ORDER = (
     "coordination.k8s.io",
     "node.k8s.io",
     "discovery.k8s.io",
+    "resource.k8s.io",
     "flowcontrol.apiserver.k8s.io",
 )
 
@@ -299,9 +305,15 @@ GROUP_PRIORITY_MINIMUM: dict[str, int] = {
     "coordination.k8s.io": 16500,
     "node.k8s.io": 16300,
     "discovery.k8s.io": 16200,
+    "resource.k8s.io": 16200,
     "flowcontrol.apiserver.k8s.io": 16100,
 }
-VERSION_PRIORITY: dict[tuple[str, str], int] = {("", "v1"): 1, ("autoscaling", "v2"): 30, ("flowcontrol.apiserver.k8s.io", "v1"): 21}
+VERSION_PRIORITY: dict[tuple[str, str], int] = {
+    ("", "v1"): 1,
+    ("autoscaling", "v2"): 30,
+    ("flowcontrol.apiserver.k8s.io", "v1"): 21,
+    ("resource.k8s.io", "v1"): 21,
+}
 
 
 def version_priority(group: str, version: str) -> int:

@@ -38,6 +38,11 @@
 - {apiVersion: networking.k8s.io/v1, kind: IPAddress, metadata: {name: 10.9.9.9}, spec: {parentRef: {resource: services, namespace: default, name: a}}}
 - {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, spec: {podSelector: {}}}
 - {apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, spec: {cidrs: [10.97.0.0/24]}}
+- {apiVersion: resource.k8s.io/v1, kind: DeviceClass}
+- {apiVersion: resource.k8s.io/v1, kind: DeviceTaintRule, spec: {taint: {key: a, effect: NoSchedule}}}
+- {apiVersion: resource.k8s.io/v1, kind: ResourceClaim, spec: {devices: {requests: [{name: a, exactly: {deviceClassName: a}}]}}}
+- {apiVersion: resource.k8s.io/v1, kind: ResourceClaimTemplate, spec: {spec: {}}}
+- {apiVersion: resource.k8s.io/v1, kind: ResourceSlice, spec: {driver: a.example.com, nodeName: a, pool: {name: a, resourceSliceCount: 1}}}
 - {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, value: 1}
 - {apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: a.example.com}}
 - {apiVersion: storage.k8s.io/v1, kind: CSINode, spec: {drivers: [{name: a.example.com, nodeID: a}]}}

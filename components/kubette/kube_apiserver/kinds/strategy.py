@@ -14,7 +14,7 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.shared import gated_fields, object_meta
 
 Object = dict[str, Any]
 NameCheck = Callable[[str], list[str]]
@@ -52,6 +52,8 @@ class Strategy:
     qualified_finalizers = True
     # Fields beside metadata.name and metadata.namespace that a field selector may name.
     selectable: tuple[str, ...] = ()
+    # Fields that exist only where their feature is on.
+    gated: gated_fields.Gated = {}
     # What `kubectl get` prints; `cells` fills them.
     printer_columns: tuple[Column, ...] = (Column("Name"), Column("Created At", "date"))
 
@@ -64,6 +66,7 @@ class Strategy:
         """Fills in what the client left out, as upstream's defaulting functions do."""
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:
+        gated_fields.drop_disabled(self.gated, obj, None, context.features)
         if self.has_generation:
             meta.metadata(obj)["generation"] = 1
         if self.kind.has_status() and self.initial_status is not None:
@@ -71,6 +74,8 @@ class Strategy:
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         """Takes from the old object what this write may not touch, and counts generations."""
+        if context is not None:
+            gated_fields.drop_disabled(self.gated, obj, old, context.features)
         if subresource == "status":
             self.prepare_for_status_update(obj, old)
         elif self.kind.has_status() and not subresource:

@@ -159,3 +159,9 @@ def label_selector(selector: dict[str, Any] | None, path: str, *, allow_invalid_
             for number, value in enumerate(values):
                 errors += [field_errors.invalid(child(child(where, "values"), number), value, text) for text in names.label_value(value)]
     return errors
+
+
+def of_template(metadata: Object, path: str) -> list[FieldError]:
+    """Of a claim that is made for a pod: only labels and annotations can be wished for."""
+    errors = annotations(metadata.get("annotations"), child(path, "annotations")) + labels(metadata.get("labels"), child(path, "labels"))
+    return errors + [field_errors.forbidden(child(path, name), "cannot be set") for name in metadata if name not in ("annotations", "labels")]

@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group resource.k8s.io."""

@@ -1,0 +1,42 @@
+"""Pure: device classes: which devices a request may mean."""
+
+from typing import Any
+
+from kubette.apimachinery import names
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.shared.rules import (
+    Errors,
+    at_most,
+    each,
+    holds,
+    optional,
+    struct,
+)
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+
+def _is_extended_resource(name: str) -> bool:
+    return "/" in name and "kubernetes.io/" not in name and not name.startswith("requests.") and not names.qualified_name(f"requests.{name}")
+
+
+_SPEC = struct(
+    selectors=devices.SELECTORS,
+    config=each(devices.CONFIGURATION, at_most(32)),
+    extendedResourceName=optional(holds(_is_extended_resource, "must be a valid extended resource name")),
+)
+
+
+class DeviceClassStrategy(Strategy):
+    has_generation = True
+    gated = {"DRAExtendedResource": ("spec.extendedResourceName",)}
+    printer_columns = cells.columns("Name", "Age")
+
+    def default(self, obj: Object) -> None:
+        obj.setdefault("spec", {})
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return _SPEC(obj["spec"], "spec")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        return [cells.name(obj), cells.age(obj, now)]

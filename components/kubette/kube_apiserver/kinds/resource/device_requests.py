@@ -1,0 +1,112 @@
+"""Pure: the spec of a claim for devices, in a claim or in a template."""
+
+from kubette.apimachinery import field_errors
+from kubette.apimachinery.field_errors import child
+from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.shared.rules import (
+    LABEL,
+    LABEL_VALUE,
+    QUALIFIED_NAME,
+    SUBDOMAIN,
+    Errors,
+    Rule,
+    all_of,
+    at_most,
+    each,
+    holds,
+    optional,
+    required,
+    struct,
+    unique,
+    word,
+)
+from kubette.kube_apiserver.kinds.strategy import Object
+
+_ITEMS_MAX = 32
+_NO_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"
+_ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
+
+
+def gated(spec: str) -> dict[str, tuple[str, ...]]:
+    """`spec` is the path of the claim's spec."""
+    exactly, first = (f"{spec}.devices.requests.{way}" for way in ("exactly", "firstAvailable"))
+    return {
+        "DRAAdminAccess": (f"{exactly}.adminAccess",),
+        "DRAConsumableCapacity": (f"{exactly}.capacity", f"{first}.capacity", f"{spec}.devices.constraints.distinctAttribute"),
+        "DRADerivedAttributes": (f"{exactly}.derivedAttributes", f"{first}.derivedAttributes"),
+        "DRADeviceTaints": (f"{exactly}.tolerations", f"{first}.tolerations"),
+        "DRAPrioritizedList": (first,),
+    }
+
+
+def default(spec: Object) -> None:
+    for request in spec.setdefault("devices", {}).get("requests", ()):
+        for wish in [*([request["exactly"]] if "exactly" in request else []), *request.get("firstAvailable", ())]:
+            if wish.setdefault("allocationMode", "ExactCount") == "ExactCount":
+                wish.setdefault("count", 1)
+            for toleration in wish.get("tolerations", ()):
+                toleration.setdefault("operator", "Equal")
+
+
+def validate(spec: Object, path: str) -> Errors:
+    which = of_requests(spec)
+    claim = struct(
+        requests=each(all_of(struct(name=LABEL), _request), at_most(_ITEMS_MAX), unique("name")),
+        constraints=each(all_of(which, _constraint), at_most(_ITEMS_MAX)),
+        config=each(all_of(which, devices.CONFIGURATION), at_most(_ITEMS_MAX)),
+    )
+    return struct(devices=claim)(spec, path)
+
+
+def reference(spec: Object) -> Rule:
+    """The name of one of this spec's requests."""
+    requests = spec["devices"].get("requests", ())
+    known = {one.get("name", "") for one in requests}
+    known |= {f"{one.get('name', '')}/{sub.get('name', '')}" for one in requests for sub in one.get("firstAvailable", ())}
+
+    def check(name: str | None, path: str) -> Errors:
+        parts = (name or "").split("/")
+        errors = [error for part in parts for error in LABEL(part, path)] if len(parts) <= 2 else []
+        return errors if name in known else [*errors, field_errors.invalid(path, name or "", _NO_REQUEST)]
+
+    return check
+
+
+def of_requests(spec: Object) -> Rule:
+    """Of what holds for some of the requests only."""
+    return struct(requests=each(reference(spec), at_most(_ITEMS_MAX), unique()))
+
+
+def _request(request: Object, path: str) -> Errors:
+    if "exactly" in request and "firstAvailable" in request:
+        return [field_errors.invalid(path, None, f"{_ONE_WAY}, but multiple fields are set")]
+    if "exactly" not in request and "firstAvailable" not in request:
+        return [field_errors.required(path, _ONE_WAY)]
+    return _WAYS(request, path)
+
+
+def _amount(wish: Object, path: str) -> Errors:
+    match wish["allocationMode"]:
+        case "All":
+            return struct(count=holds(lambda count: not count, "must not be specified when allocationMode is 'All'"))(wish, path)
+        case "ExactCount":
+            return struct(count=devices.POSITIVE)(wish, path)
+    return struct(allocationMode=word("All", "ExactCount"))(wish, path)
+
+
+def _toleration(toleration: Object, path: str) -> Errors:
+    by_operator = {"Equal": LABEL_VALUE, "Exists": holds(lambda value: not value, "must be empty for operator `Exists`")}
+    value = by_operator.get(toleration["operator"], all_of())
+    return struct(key=optional(QUALIFIED_NAME), operator=word(*by_operator), value=value, effect=optional(devices.EFFECT))(toleration, path)
+
+
+def _constraint(constraint: Object, path: str) -> Errors:
+    field = next((name for name in ("matchAttribute", "distinctAttribute") if name in constraint), None)
+    if field is None:
+        return [field_errors.required(child(path, "matchAttribute"))]
+    return _FULL_NAME(constraint[field], child(path, field))
+
+
+_FULL_NAME = all_of(devices.attribute_name, holds(lambda name: not name or "/" in name, "must include a domain"))
+_WISH = all_of(struct(deviceClassName=required(SUBDOMAIN), selectors=devices.SELECTORS), _amount, struct(tolerations=each(_toleration)))
+_WAYS = struct(exactly=optional(_WISH), firstAvailable=each(all_of(struct(name=LABEL), _WISH), at_most(8), unique("name")))

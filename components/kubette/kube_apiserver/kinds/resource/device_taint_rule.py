@@ -1,0 +1,55 @@
+"""Pure: taints that an administrator puts on devices, beside those of their drivers."""
+
+from typing import Any
+
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.rules import (
+    LABEL,
+    Errors,
+    all_of,
+    at_most,
+    optional,
+    struct,
+)
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+
+_SPEC = struct(deviceSelector=struct(driver=optional(devices.DRIVER), pool=optional(devices.POOL), device=optional(LABEL)), taint=devices.TAINT)
+
+
+class DeviceTaintRuleStrategy(Strategy):
+    has_generation = True
+    initial_status = {}
+    printer_columns = cells.columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age")
+
+    def default(self, obj: Object) -> None:
+        obj.setdefault("spec", {}).setdefault("taint", {})
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        devices.stamp(obj["spec"]["taint"], context.now)
+        super().prepare_for_create(obj, context)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        """With another effect it is a new taint."""
+        taint, before = obj["spec"]["taint"], old["spec"]["taint"]
+        if context is not None:
+            if taint.get("effect") != before["effect"] and taint.get("timeAdded") == before["timeAdded"]:
+                del taint["timeAdded"]
+            devices.stamp(taint, context.now)
+        super().prepare_for_update(obj, old, subresource, context)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return _SPEC(obj["spec"], "spec")
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        return struct(conditions=all_of(at_most(8), CONDITIONS))(obj.get("status"), "status")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        taint = cells.spec(obj).get("taint", {})
+        return [
+            cells.name(obj),
+            *(taint.get(name, "") for name in ("key", "value", "effect")),
+            cells.since(taint.get("timeAdded"), now),
+            cells.age(obj, now),
+        ]

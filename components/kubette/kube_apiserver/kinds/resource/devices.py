@@ -1,0 +1,68 @@
+"""Pure: what the kinds about devices share: names of drivers, pools and attributes, selectors, taints, configuration."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import codec, field_errors, names
+from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.shared.rules import (
+    LABEL_VALUE,
+    QUALIFIED_NAME,
+    SUBDOMAIN,
+    Errors,
+    all_of,
+    at_least,
+    at_most,
+    bytes_at_most,
+    each,
+    holds,
+    required,
+    struct,
+    word,
+)
+from kubette.kube_apiserver.kinds.strategy import Object
+
+POSITIVE = at_least(1, "must be greater than zero")
+_PARAMETERS_BYTES_MAX = 10 * 1024
+_C_NAME = "[A-Za-z_][A-Za-z0-9_]*"
+_NO_C_NAME = names.regex_error(
+    "a valid C identifier must start with alphabetic character or '_', followed by a string of alphanumeric characters or '_'",
+    _C_NAME,
+    "my_name",
+    "MY_NAME",
+    "MyName",
+)
+_IDENTIFIER = all_of(bytes_at_most(32), holds(re.compile(_C_NAME).fullmatch, _NO_C_NAME))
+
+DRIVER = required(volume_sources.csi_driver)
+POOL = required(bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)])
+EFFECT = word("NoExecute", "NoSchedule", "None")
+TAINT = struct(key=QUALIFIED_NAME, value=LABEL_VALUE, effect=required(EFFECT))
+
+
+def attribute_name(name: str, path: str) -> Errors:
+    """`model`, or `example.com/model`. What has more slashes upstream lets pass."""
+    match name.split("/"):
+        case [""]:
+            return [field_errors.required(path, "name required")]
+        case [identifier]:
+            return _IDENTIFIER(identifier, path)
+        case [domain, identifier]:
+            errors = DRIVER(domain, path) if domain else [field_errors.required(path, "the domain must not be empty")]
+            return errors + (_IDENTIFIER(identifier, path) if identifier else [field_errors.required(path, "the name must not be empty")])
+    return []
+
+
+def raw_object(value: Any, path: str) -> Errors:
+    if len(codec.encode(value)) > _PARAMETERS_BYTES_MAX:
+        return [field_errors.too_long(path, _PARAMETERS_BYTES_MAX)]
+    return [] if isinstance(value, dict) else [field_errors.invalid(path, "<value omitted>", "must be a valid JSON object")]
+
+
+def stamp(taint: Object, now: str) -> None:
+    """Tolerations that end count from this time."""
+    taint.setdefault("timeAdded", now)
+
+
+SELECTORS = each(struct(cel=required(struct(expression=required()))), at_most(32))
+CONFIGURATION = struct(opaque=required(struct(driver=DRIVER, parameters=required(raw_object))))

@@ -1,0 +1,99 @@
+"""Pure: claims for devices: what is asked for, what was allocated, who uses it."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import child
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
+from kubette.kube_apiserver.kinds.resource import device_requests, devices
+from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.rules import (
+    LABEL,
+    Errors,
+    Rule,
+    all_of,
+    at_most,
+    bytes_at_most,
+    each,
+    optional,
+    required,
+    struct,
+    unique,
+    word,
+)
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+
+_DEVICE = struct(driver=devices.DRIVER, pool=devices.POOL, device=LABEL)
+_NETWORK = struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique()))
+_STATUS = struct(
+    reservedFor=each(struct(resource=required(), name=required(), uid=required()), at_most(256), unique("uid")),
+    devices=each(all_of(_DEVICE, struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK))),
+)
+_RESULT = "status.allocation.devices.results"
+_GATED = device_requests.gated("spec")
+_GATED["DRAAdminAccess"] += (f"{_RESULT}.adminAccess",)
+_GATED["DRAConsumableCapacity"] += (f"{_RESULT}.shareID", f"{_RESULT}.consumedCapacity", "status.devices.shareID")
+
+
+class ResourceClaimStrategy(Strategy):
+    initial_status = {}
+    status_keeps_labels = True
+    gated = _GATED | {"DRAResourceClaimDeviceStatus": ("status.devices",)}
+    printer_columns = cells.columns("Name", "State", "Age")
+
+    def default(self, obj: Object) -> None:
+        device_requests.default(obj.setdefault("spec", {}))
+
+    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+        """What a driver said of a device goes when the device is given back."""
+        super().prepare_for_status_update(obj, old)
+        status = obj.setdefault("status", {})
+        returned = _allocated(cells.status(old)) - _allocated(status)
+        if kept := [one for one in status.pop("devices", ()) if _identity(one) not in returned]:
+            status["devices"] = kept
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return device_requests.validate(obj["spec"], "spec")
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable(obj["spec"], old["spec"], "spec")
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        status, before = cells.status(obj), cells.status(old)
+        errors = _STATUS(status, "status")
+        allocated = _allocated(status)
+        for index, device in enumerate(status.get("devices", ())):
+            if _identity(device) not in allocated:
+                errors.append(field_errors.invalid(child("status.devices", index), _identity(device), "must be an allocated device in the claim"))
+        users, allocation = status.get("reservedFor", ()), status.get("allocation")
+        if users and allocation is None:
+            errors.append(field_errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set"))
+        elif meta.is_being_deleted(obj) and any(user not in before.get("reservedFor", ()) for user in users):
+            why = "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set"
+            errors.append(field_errors.forbidden("status.reservedFor", why))
+        if allocation is not None and "allocation" in before:
+            return errors + immutable(allocation, before["allocation"], "status.allocation")
+        return errors + _allocation(obj["spec"])(allocation, "status.allocation")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        status = cells.status(obj)
+        states = {"deleted": meta.is_being_deleted(obj), "allocated": "allocation" in status, "reserved": status.get("reservedFor")}
+        return [cells.name(obj), ",".join(state for state, is_so in states.items() if is_so) or "pending", cells.age(obj, now)]
+
+
+def _allocation(spec: Object) -> Rule:
+    result = all_of(struct(request=device_requests.reference(spec)), _DEVICE)
+    config = all_of(struct(source=required(word("FromClaim", "FromClass"))), device_requests.of_requests(spec), devices.CONFIGURATION)
+    return struct(
+        devices=struct(results=each(result, at_most(32)), config=each(config, at_most(64))),
+        nodeSelector=optional(scheduling_validation.node_selector),
+    )
+
+
+def _identity(device: Object) -> str:
+    return "/".join(device[name] for name in ("driver", "pool", "device", "shareID") if name in device)
+
+
+def _allocated(status: Object) -> set[str]:
+    return {_identity(one) for one in status.get("allocation", {}).get("devices", {}).get("results", ())}

@@ -1,0 +1,31 @@
+"""Pure: fields of a feature that is off are as if nobody had sent them. An object that uses the feature already keeps it."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from kubette.component_base.feature_gates import FeatureGates
+
+Object = dict[str, Any]
+# By feature gate, paths such as `spec.devices.capacity.*.requestPolicy`: lists are passed through, `*` is every entry of a map.
+Gated = Mapping[str, tuple[str, ...]]
+
+
+def drop_disabled(gated: Gated, obj: Object, old: Object | None, features: FeatureGates) -> None:
+    for gate, paths in gated.items():
+        if not features[gate] and not _places(old, paths):
+            for holder, name in _places(obj, paths):
+                del holder[name]
+
+
+def _places(obj: Object | None, paths: tuple[str, ...]) -> list[tuple[Object, str]]:
+    return [place for path in paths for place in _below(obj, *path.split("."))]
+
+
+def _below(value: Any, name: str, *rest: str) -> Iterator[tuple[Object, str]]:
+    if isinstance(value, list):
+        for item in value:
+            yield from _below(item, name, *rest)
+    elif value and rest:
+        yield from _below(list(value.values()) if name == "*" else value.get(name), *rest)
+    elif value and name in value:
+        yield value, name
