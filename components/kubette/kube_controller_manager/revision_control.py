@@ -31,7 +31,7 @@ async def current_revision(client: Client, resource: Resource, owner: Object, da
         if not status.is_already_exists(error):
             raise
         existing = await client.get(resources.CONTROLLERREVISIONS, meta.namespace(owner), meta.name(made))
-        if existing.get("data") == data and meta.is_controlled_by(existing, owner):
+        if revisions.find_equal([existing], data) and meta.is_controlled_by(existing, owner):
             return existing  # our own earlier attempt, not in the cache yet
         count = int(collision_count or 0) + 1
         await client.update(resource, objects.with_status(owner, {**objects.status(owner), "collisionCount": count}), "status")

@@ -12,6 +12,18 @@ Object = dict[str, Any]
 HASH_LABEL = "controller-revision-hash"
 
 
+def canonical(data: Any) -> Any:
+    """As upstream's controllers write it. They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods."""
+    if isinstance(data, list):
+        return [canonical(item) for item in data]
+    if not isinstance(data, dict):
+        return data
+    if isinstance(data.get("volumeClaimTemplate"), dict):
+        data = {**data, "volumeClaimTemplate": {"metadata": {}, **data["volumeClaimTemplate"]}}
+    # Before 1.34 every template has `creationTimestamp: null`.
+    return {key: canonical(data[key]) for key in sorted(data) if data[key] is not None or key != "creationTimestamp"}
+
+
 def hash_data(data: Object, collision_count: int | None) -> str:
     encoded = orjson.dumps(data, option=orjson.OPT_SORT_KEYS)
     if collision_count is not None:
@@ -36,7 +48,7 @@ def new_revision(
     annotations = {k: v for k, v in meta.annotations(owner).items() if k != "kubectl.kubernetes.io/last-applied-configuration"}
     if annotations:
         metadata["annotations"] = annotations
-    return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": metadata, "data": data, "revision": number}
+    return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": metadata, "data": canonical(data), "revision": number}
 
 
 def next_number(revisions: Sequence[Object]) -> int:
@@ -49,7 +61,8 @@ def oldest_first(revisions: Sequence[Object]) -> list[Object]:
 
 def find_equal(revisions: Sequence[Object], data: Object) -> list[Object]:
     """Those that remember the same data, oldest first."""
-    return [r for r in oldest_first(revisions) if r.get("data") == data]
+    wanted = canonical(data)
+    return [r for r in oldest_first(revisions) if canonical(r.get("data")) == wanted]
 
 
 def surplus(revisions: Sequence[Object], live_names: set[str], limit: int) -> list[Object]:
