@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from importlib import resources
 from typing import Any
 
+from kubette.kube_apiserver.auth import rbac_rules
+
 _GROUP = "rbac.authorization.k8s.io"
 AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
 _BOOTSTRAPPING = {"kubernetes.io/bootstrapping": "rbac-defaults"}
@@ -127,7 +129,7 @@ def reconciled(wanted: Object, current: Object | None) -> Object | None:
             return None
         return changed | {"aggregationRule": wanted["aggregationRule"]}
     have = current.get("rules") or []
-    missing = [rule for rule in wanted["rules"] if rule not in have]
+    missing = [rule for rule in wanted["rules"] if rule not in have and rbac_rules.uncovered(have, [rule])]
     labels = current["metadata"].get("labels") or {}
     missing_labels = {k: v for k, v in wanted["metadata"]["labels"].items() if k not in labels}
     if not missing and not missing_labels:

@@ -44,6 +44,8 @@ class NodeAuthorizer:
                     return self._own_lease(attrs, node)
                 case ("storage.k8s.io", "csinodes"):
                     return self._own_csinode(attrs, node)
+                case ("resource.k8s.io", "resourceslices"):
+                    return await self._own_slice(attrs, node)
         return ALLOW if any(rbac_rules.allows(rule, attrs) for rule in self._rules) else NO_OPINION
 
     async def _own_pods(self, node: str, namespace: str = "") -> list[dict[str, Any]]:
@@ -78,6 +80,12 @@ class NodeAuthorizer:
             if (pod["spec"].get("serviceAccountName") or "default") == attrs.name:
                 return ALLOW
         return _refused(f"no relationship found between node '{node}' and this object")
+
+    async def _own_slice(self, attrs: AuthzAttributes, node: str) -> Decision:
+        found = await self._lister.get("resource.k8s.io", "resourceslices", "", attrs.name) if attrs.name else None
+        if found is not None and found["spec"].get("nodeName") != node:
+            return _refused(f"no relationship found between node '{node}' and this object")
+        return ALLOW
 
     def _own_lease(self, attrs: AuthzAttributes, node: str) -> Decision:
         if attrs.namespace != "kube-node-lease":

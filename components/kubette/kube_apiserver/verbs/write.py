@@ -117,7 +117,7 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     resource, core = call.resource, call.core
     strategy = resource.strategy
     metadata = meta.metadata(obj)
-    if metadata.get("resourceVersion"):
+    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
         raise status.bad_request("resourceVersion should not be set on objects to be created")
     for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
         metadata.pop(name, None)
