@@ -12,7 +12,7 @@ from kubette.client.kubeconfig import ClientConfig, KubeconfigError, from_docume
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
-from kubette.stdx import go_yaml
+from kubette.kubeadm import dry_run
 
 _KINDS = {
     res.kind: res
@@ -45,8 +45,6 @@ def connect(kubeconfig: Path | ClientConfig | dict[str, Any], told: Callable[[st
         raise KubeconfigError(f"failed to load admin kubeconfig: open {kubeconfig}: no such file or directory")
     settings = from_file(str(kubeconfig)) if isinstance(kubeconfig, Path) else kubeconfig
     if told is not None:
-        from kubette.kubeadm import dry_run
-
         return dry_run.DryRunClient(settings, told, offline)
     return Client(settings, user_agent="kubeadm", field_manager="kubeadm", max_connections=_CONNECTIONS)
 
@@ -117,8 +115,3 @@ def config_map(name: str, namespace: str, data: dict[str, str]) -> dict[str, Any
 def secret(name: str, namespace: str, kind: str, data: dict[str, str]) -> dict[str, Any]:
     """`data` values are base64 text."""
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "type": kind, "data": data}
-
-
-def dump(document: dict[str, Any]) -> str:
-    """A document as it stands in a ConfigMap."""
-    return go_yaml.dump(document)

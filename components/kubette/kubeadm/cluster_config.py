@@ -21,7 +21,7 @@ UNREADABLE = (ApiError, TransportError, KubeconfigError, ConfigError, OSError, T
 def stored(cluster: Cluster, waits: Mapping[str, float]) -> str:
     """As this release of kubeadm writes it."""
     texts = {name: timeouts.text(wait_s) for name, wait_s in waits.items()}
-    return cluster_api.dump(schemas.to_version(cluster.to_dict(), schemas.written_by(version.major_minor()[1]), texts))
+    return go_yaml.dump(schemas.to_version(cluster.to_dict(), schemas.written_by(version.major_minor()[1]), texts))
 
 
 async def fetch(client: Client, prefix: str, say: Callable[[str], None]) -> Cluster:

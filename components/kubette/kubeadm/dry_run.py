@@ -5,16 +5,14 @@ import tempfile
 import textwrap
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Resource
 from kubette.client.rest import Client, Object, PatchType
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api, config
-
-if TYPE_CHECKING:
-    from kubette.kubeadm.phases.context import Context
+from kubette.kubeadm import config
+from kubette.stdx import go_yaml
 
 Say = Callable[[str], None]
 log = logs.logger(__name__)
@@ -65,7 +63,7 @@ class DryRunClient(Client):
             self._say(f'[dryrun] Resource name "{name}"' + (f', namespace "{namespace}"' if namespace else ""))
         if body is not None:
             shown = {**body, "data": dict.fromkeys(body["data"], "(not shown)")} if resource.kind == "Secret" and "data" in body else body
-            self._say(f"[dryrun] Attached {what}:\n{_indented(cluster_api.dump(shown))}")
+            self._say(f"[dryrun] Attached {what}:\n{_indented(go_yaml.dump(shown))}")
 
 
 def show_files(files: Iterable[tuple[Path, str]], say: Say) -> None:
@@ -95,14 +93,13 @@ _SHOWN = {
 }
 
 
-def show_directory(context: "Context") -> None:
+def show_directory(directory: Path, say: Say) -> None:
     """What a dry run wrote, as init shows it at the point where it would wait for the control plane."""
-    directory = context.manifests_dir
-    context.say(f'[dryrun] Wrote certificates, kubeconfig files and control plane manifests to the "{directory}" directory')
-    context.say("[dryrun] The certificates or kubeconfig files would not be printed due to their sensitive nature")
-    context.say(f'[dryrun] Please examine the "{directory}" directory for details about what would be written')
+    say(f'[dryrun] Wrote certificates, kubeconfig files and control plane manifests to the "{directory}" directory')
+    say("[dryrun] The certificates or kubeconfig files would not be printed due to their sensitive nature")
+    say(f'[dryrun] Please examine the "{directory}" directory for details about what would be written')
     files = [(Path(place) / name, (directory / name).read_text()) for name, place in _SHOWN.items() if (directory / name).exists()]
-    show_files(files, context.say)
+    show_files(files, say)
 
 
 def _indented(text: str) -> str:

@@ -52,7 +52,7 @@ def _here(context: Context, file: Path) -> ClientConfig:
 async def _wait(context: Context, _: Sequence[str]) -> None:
     """Healthy also means: admin.conf may do what the next phases do."""
     if context.dry_run:
-        dry_run.show_directory(context)
+        dry_run.show_directory(context.manifests_dir, context.say)
         return
     await wait_control_plane.run(context)
     async with cluster_api.connect(_here(context, context.super_admin_conf)) as client:

@@ -137,7 +137,7 @@ async def _kubelet_start(context: Context, _: Sequence[str]) -> None:
 
 async def _kubelet_wait_bootstrap(context: Context, _: Sequence[str]) -> None:
     if context.dry_run:
-        dry_run.show_directory(context)
+        dry_run.show_directory(context.manifests_dir, context.say)
         context.say("[kubelet-start] Would wait for the kubelet to perform the TLS Bootstrap")
         return
     await wait_control_plane.wait_kubelet(context, "kubelet-wait-bootstrap")

@@ -181,7 +181,7 @@ async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
     if context.dry_run:
         say(f'[upgrade/control-plane] Would upgrade your static Pod-hosted control plane to version "{upgrade.wanted}"')
         for component in control_plane.PHASES.values():
-            body = cluster_api.dump(static_pods.wanted(context, component))
+            body = go_yaml.dump(static_pods.wanted(context, component))
             dry_run.show_files([(static_pods.manifest_path(component), body)], say)
         return
     run = static_pods.Run(context, upgrade.client, renew=upgrade.options.renew, with_etcd=upgrade.options.with_etcd)
@@ -206,7 +206,7 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
     """Write this machine's config.yaml anew; the old one is kept."""
     context, path = upgrade.context, Path(config.KUBELET_DIR) / "config.yaml"
     if context.dry_run:
-        dry_run.show_files([(path, cluster_api.dump(context.machines_kubelet_document()))], context.say)
+        dry_run.show_files([(path, go_yaml.dump(context.machines_kubelet_document()))], context.say)
         return
     if context.control_plane and context.cluster.has_local_kubelets:
         await kubelet_start.move_to_its_server(context)

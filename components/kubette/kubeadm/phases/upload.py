@@ -35,7 +35,7 @@ async def upload_config(context: Context, client: Client, chosen: Sequence[str] 
         data["kubeadm-config"] = {"ClusterConfiguration": cluster_config.stored(context.cluster, context.timeouts)}
     if "kubelet" in chosen:
         context.say('[kubelet] Creating a ConfigMap "kubelet-config" in namespace kube-system with the configuration for the kubelets in the cluster')
-        data["kubelet-config"] = {"kubelet": cluster_api.dump(context.kubelet_document())}
+        data["kubelet-config"] = {"kubelet": go_yaml.dump(context.kubelet_document())}
     maps = [cluster_api.config_map(name, "kube-system", content) for name, content in data.items()]
     # The administrator's rights were granted a moment ago; the API server may not have seen them yet.
     await context.retried(lambda: cluster_api.ensure_all(client, [*maps, *rbac.config_readers()]))
@@ -106,7 +106,7 @@ async def bootstrap_token(context: Context, client: Client) -> None:
     context.say('[bootstrap-token] Creating the "cluster-info" ConfigMap in the "kube-public" namespace')
     public = kubeconfigs.document(f"https://{context.local.endpoint(context.cluster)}", "", "", (context.pki / "ca.crt").read_bytes(), {})
     public |= {"contexts": None, "current-context": "", "users": None}
-    info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": cluster_api.dump(public)})
+    info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": go_yaml.dump(public)})
     await cluster_api.ensure_all(client, [*bodies, info, *rbac.bootstrap()])
 
 
@@ -120,7 +120,7 @@ def _addons(context: Context) -> dict[str, list[dict[str, Any]]]:
 
 def manifest(context: Context, addon: str) -> str:
     """What --print-manifest shows."""
-    return "".join(f"---\n{cluster_api.dump(body)}" for body in _addons(context)[addon]).rstrip()
+    return "".join(f"---\n{go_yaml.dump(body)}" for body in _addons(context)[addon]).rstrip()
 
 
 async def apply_addons(context: Context, client: Client, chosen: Sequence[str] = tuple(ADDONS)) -> None:
