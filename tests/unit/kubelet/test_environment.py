@@ -1,0 +1,80 @@
+"""A container's variables, from every source."""
+
+import base64
+
+import pytest
+
+from kubette.kubelet import env_files, environment
+
+from .builders import container, pod
+
+CONFIGMAP = {"metadata": {"name": "cm"}, "data": {"key": "value"}}
+SECRET = {"metadata": {"name": "sec"}, "data": {"pw": base64.b64encode(b"hunter2").decode()}}
+OBJECTS = {("configmaps", "cm"): CONFIGMAP, ("secrets", "sec"): SECRET, ("configmaps", "none"): None}
+
+
+def make(spec: dict, services: dict[str, str] | None = None) -> dict[str, str]:
+    a_pod = pod(spec)
+    a_pod["status"] = {"podIP": "10.0.0.1"}
+    return environment.make_environment(a_pod, spec, OBJECTS, services or {}, {"cpu": "2", "memory": "1Gi"})
+
+
+def test_environment_comes_from_everywhere_and_expands_in_order() -> None:
+    spec = container(
+        "web",
+        resources={"limits": {"cpu": "500m"}},
+        envFrom=[{"prefix": "P_", "configMapRef": {"name": "cm"}}],
+        env=[
+            {"name": "A", "value": "1"},
+            {"name": "B", "value": "$(A)-$(P_key)-$$(A)-$(MISSING)-$(SVC)"},
+            {"name": "PW", "valueFrom": {"secretKeyRef": {"name": "sec", "key": "pw"}}},
+            {"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
+            {"name": "CPU", "valueFrom": {"resourceFieldRef": {"resource": "limits.cpu"}}},
+            {"name": "MEM", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}},
+            {"name": "OPT", "valueFrom": {"configMapKeyRef": {"name": "none", "key": "x", "optional": True}}},
+        ],
+    )
+    made = make(spec, {"SVC": "10.96.0.1"})
+    assert made == {
+        "SVC": "10.96.0.1", "P_key": "value", "A": "1", "B": "1-value-$(A)-$(MISSING)-10.96.0.1", "PW": "hunter2", "IP": "10.0.0.1", "CPU": "1", "MEM": "1024",
+    }  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ({"configMapKeyRef": {"name": "none", "key": "x"}}, 'configmap "none" not found'),
+        ({"configMapKeyRef": {"name": "cm", "key": "x"}}, "couldn't find key x in ConfigMap default/cm"),
+        ({"secretKeyRef": {"name": "sec", "key": "x"}}, "couldn't find key x in Secret default/sec"),
+    ],
+)
+def test_a_missing_reference_says_what_is_missing(source: dict, message: str) -> None:
+    with pytest.raises(environment.InvalidEnvironment, match=message):
+        make(container("web", env=[{"name": "X", "valueFrom": source}]))
+
+
+def test_service_variables_are_docker_links() -> None:
+    service = {"metadata": {"name": "my-db", "namespace": "default"}, "spec": {"clusterIP": "10.96.0.7", "ports": [{"name": "sql", "port": 5432}]}}
+    headless = {"metadata": {"name": "none", "namespace": "default"}, "spec": {"clusterIP": "None"}}
+    api = {"metadata": {"name": "kubernetes", "namespace": "default"}, "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]}}
+    found = environment.service_variables([service, headless, api], "default", True)
+    assert found["MY_DB_SERVICE_HOST"] == "10.96.0.7"
+    assert found["MY_DB_SERVICE_PORT_SQL"] == "5432"
+    assert found["MY_DB_PORT_5432_TCP"] == "tcp://10.96.0.7:5432"
+    assert not any(name.startswith("NONE") for name in found)
+    assert "MY_DB_SERVICE_HOST" not in environment.service_variables([service, api], "default", False)
+    assert environment.service_variables([api], "other", False)["KUBERNETES_SERVICE_PORT"] == "443"
+
+
+def test_variables_come_from_a_file_that_the_pod_has_written() -> None:
+    text = "# made by init\nADDRESS='db:5432'\n\nLONG='one\ntwo = 2' \r\nPLAIN=value\nADDRESS='db:1'"
+    assert env_files.parse(text) == {"ADDRESS": "db:1", "LONG": "one\ntwo = 2", "PLAIN": "value"}
+    with pytest.raises(env_files.EnvFileError, match="line 2 is not of the form"):
+        env_files.parse("A='1'\nnonsense\n")
+    wanted = {"volumeName": "data", "path": "config.env", "key": "ADDRESS"}
+    a_container = container("a", env=[{"name": "DB", "valueFrom": {"fileKeyRef": wanted}}])
+    assert environment.needed_files(a_container) == {("data", "config.env")}
+    objects = {("files/data", "config.env"): env_files.parse(text)}
+    assert environment.make_environment(pod(a_container), a_container, objects, {}, {}) == {"DB": "db:1"}
+    with pytest.raises(environment.InvalidEnvironment, match='environment variable key "ADDRESS" not found in file "config.env"'):
+        environment.make_environment(pod(a_container), a_container, {}, {}, {})
