@@ -71,7 +71,7 @@ async def _serve_corefile(options: Any) -> None:
             scope.start(_detect_loop(resolver), "loop detection")
         if "reload" not in block.directives:
             await scope.wait()
-        await _until_changed(Path(options.conf), scope)
+        await _until_changed(Path(options.conf))
         log.info("Reloading")
 
 
@@ -84,19 +84,17 @@ async def _detect_loop(resolver: Resolver) -> None:
         )
 
 
-async def _until_changed(path: Path, scope: Scope) -> None:
+async def _until_changed(path: Path) -> None:
     """The plugin reload: a ConfigMap's file changes by a swapped symlink, which no inode watch of the file sees."""
     before = path.read_bytes()
-    waiting = scope.start(scope.wait(), "failure of a part")
-    while not waiting.done():
-        await asyncio.wait([waiting], timeout=_RELOAD_S)
+    while True:
+        await asyncio.sleep(_RELOAD_S)
         try:
             if path.read_bytes() != before:
                 _hosts(parse(config_file.read_text(path)))  # what cannot be read must not replace what can
                 return
         except (OSError, ConfigFileError, CorefileError, ValueError, StartupError) as error:
             log.error("Corefile changed but reload failed", err=error)
-    await waiting
 
 
 def _read(path: str) -> Server:

@@ -27,8 +27,8 @@ async def listening(new_protocol: NewProtocol, host: str, port: int, context: Cu
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
         listener.setblocking(False)
-        async with Scope() as scope:
-            scope.start(_accept(listener, scope, new_protocol, context), f"port {port}")
+        async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
+            scope.start(_accept(listener, greetings, new_protocol, context), f"port {port}")
             yield listener.getsockname()[1]
 
 

@@ -66,7 +66,8 @@ async def _run(ready: Callable[[], None]) -> int:
         init.reap()
 
     loop.add_signal_handler(signal.SIGCHLD, reap)
-    async with tasks.Scope() as scope:
+    # The end of PID 1 is the end of the machine: no connection is worth that.
+    async with tasks.Scope(lambda error: loop.call_exception_handler({"exception": error})) as scope:
         await control.serve(init, scope)
         ready()
         reap()  # whoever died before the handler was there

@@ -1,6 +1,7 @@
 """Tasks that live in scopes: the sole user of `create_task`.
 
-`Scope` is a TaskGroup for long-lived parts: started in `__aenter__`, cancelled and awaited in `__aexit__`.
+`Scope` is for parts that run for ever. The standard library's TaskGroup is for work that ends: it waits for its tasks when its block is left, and wraps
+what they raise in a group, which no `except StartupError` would see.
 `guard` keeps an eternal activity alive: what it raises is reported and it is started again after a pause.
 """
 
@@ -12,24 +13,31 @@ from typing import Any
 class Scope:
     """Owns tasks. Leaving the scope cancels all of them and waits until they are gone.
 
-    A task that fails ends the scope: `wait` re-raises its exception, so that a process never runs on half of its parts.
+    A task that fails ends the scope, so that a process never runs on half of its parts: its exception comes out of `wait`, and where nobody waits,
+    the block is interrupted and it comes out of that. Tasks that have nothing to do with each other, as connections have, get a scope
+    with a `report`: that is told of each failure, and the others go on.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, report: Callable[[BaseException], None] | None = None) -> None:
+        self._report = report
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._failure: asyncio.Future[None] | None = None
+        self._owner: asyncio.Task[Any] | None = None  # who is inside the block
+        self._failure: BaseException | None = None
+        self._failed = asyncio.Event()
+        self._waiters = 0
+        self._has_interrupted = False
 
     async def __aenter__(self) -> "Scope":
-        self._failure = asyncio.get_running_loop().create_future()
+        self._owner = asyncio.current_task()
         return self
 
-    async def __aexit__(self, *_: object) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        owner, self._owner = self._owner, None
+        # Somebody else may have cancelled the owner too: then that counts.
+        is_ours = owner is not None and self._has_interrupted and owner.uncancel() == 0
         await self.cancel()
-        if self._failure is not None:
-            if self._failure.done() and not self._failure.cancelled():
-                self._failure.exception()
-            else:
-                self._failure.cancel()
+        if self._failure is not None and is_ours and kind in (None, asyncio.CancelledError):
+            raise self._failure
 
     def start(self, work: Coroutine[Any, Any, Any], name: str = "") -> asyncio.Task[Any]:
         """Start `work` as a task of this scope; the scope keeps the only strong reference that is needed."""
@@ -40,11 +48,16 @@ class Scope:
 
     def _done(self, task: asyncio.Task[Any]) -> None:
         self._tasks.discard(task)
-        if task.cancelled() or self._failure is None or self._failure.done():
+        error = None if task.cancelled() else task.exception()
+        if error is None or self._failure is not None:
             return
-        error = task.exception()
-        if error is not None:
-            self._failure.set_exception(error)
+        if self._report is not None:
+            self._report(error)
+            return
+        self._failure = error
+        self._failed.set()
+        if self._owner is not None and not self._waiters and not task.cancelling():
+            self._has_interrupted = self._owner.cancel()
 
     async def cancel(self) -> None:
         """Cancel every task and wait for all of them."""
@@ -56,8 +69,13 @@ class Scope:
 
     async def wait(self) -> None:
         """Block until a task of the scope fails, and raise what it raised."""
-        assert self._failure is not None, "wait before enter"
-        await asyncio.shield(self._failure)
+        self._waiters += 1
+        try:
+            await self._failed.wait()
+        finally:
+            self._waiters -= 1
+        assert self._failure is not None, "failed without a failure"
+        raise self._failure
 
 
 async def guard(work: Callable[[], Awaitable[None]], report: Callable[[BaseException], None], pause_s: float = 1.0) -> None:
@@ -65,8 +83,6 @@ async def guard(work: Callable[[], Awaitable[None]], report: Callable[[BaseExcep
     while True:
         try:
             await work()
-        except asyncio.CancelledError:
-            raise
         except Exception as error:
             report(error)
         await asyncio.sleep(pause_s)

@@ -1,0 +1,58 @@
+"""No failure of a task goes unseen."""
+
+import asyncio
+
+import pytest
+
+from kubette.stdx.tasks import Scope
+
+
+async def fail():
+    raise ValueError("broken")
+
+
+async def beside_a_failure(scope, body):
+    async with scope:
+        scope.start(fail())
+        await body()
+
+
+@pytest.mark.parametrize("waits", [True, False])
+async def test_a_failure_ends_the_block_and_the_other_tasks_whether_somebody_waits_or_not(waits):
+    scope = Scope()
+    other = scope.start(asyncio.Event().wait())
+    with pytest.raises(ValueError, match="broken"):
+        await beside_a_failure(scope, scope.wait if waits else asyncio.Event().wait)
+    assert other.cancelled()
+    assert not asyncio.current_task().cancelling()
+
+
+async def test_a_failure_passes_through_inner_scopes_and_timeouts():
+    async def inner():
+        async with asyncio.timeout(600), Scope() as scope:
+            await scope.wait()
+
+    with pytest.raises(ValueError, match="broken"):
+        await beside_a_failure(Scope(), inner)
+
+
+async def test_who_is_cancelled_at_the_moment_of_a_failure_stays_cancelled():
+    async def both():
+        owner.cancel()
+        await fail()
+
+    async def body():
+        async with Scope() as scope:
+            scope.start(both())
+            await asyncio.Event().wait()
+
+    owner = asyncio.create_task(body())
+    await asyncio.wait([owner])
+    assert owner.cancelled()
+
+
+async def test_independent_tasks_are_reported_one_by_one():
+    seen = []
+    async with Scope(seen.append) as scope:
+        await asyncio.wait([scope.start(fail()), scope.start(fail())])
+    assert [str(error) for error in seen] == ["broken", "broken"]
