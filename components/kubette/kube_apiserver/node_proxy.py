@@ -7,26 +7,24 @@ whatever client and kubelet agree on works.
 import asyncio
 import contextlib
 import ssl
-from collections.abc import Sequence
+import string
+import urllib.parse
+from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
 import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
-from kubette.component_base import logs, tls
+from kubette.component_base import http1, tls, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.subresources.kubelet_location import Location
-from kubette.stdx.tasks import Scope
-
-log = logs.logger(__name__)
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
-CHUNK = 64 * 1024
-HEAD_BYTES_MAX = 64 * 1024
+REFUSAL_BYTES_MAX = 64 * 1024
 PAGE_BYTES_MAX = 8 << 20  # a web page whose links are to be rewritten is held whole
 HOP_BY_HOP = frozenset(
     {"connection", "keep-alive", "proxy-authenticate", "proxy-authorization", "te", "trailer", "transfer-encoding", "upgrade", "proxy-connection"}
@@ -73,9 +71,7 @@ async def connect(
     """One connection. Raises an ApiError in Go's words."""
     try:
         async with asyncio.timeout(timeout_s):
-            return await asyncio.open_connection(
-                location.host, location.port, ssl=context, server_hostname=server_name if context else None, limit=HEAD_BYTES_MAX
-            )
+            return await asyncio.open_connection(location.host, location.port, ssl=context, server_hostname=server_name if context else None)
     except TimeoutError:
         raise _cannot_dial(location, "i/o timeout") from None
     except ssl.SSLError as error:
@@ -92,75 +88,38 @@ def _cannot_dial(location: Location, why: str) -> status.ApiError:
     return status.service_unavailable(f"error trying to reach service: dial tcp {address}: connect: {why}")
 
 
-def _request_head(request: web.BaseRequest, location: Location, upgrade: bool, method: str = "", extra: Headers = ()) -> bytes:
-    lines = [f"{method or request.method} {location.target} HTTP/1.1", f"Host: {location.host}:{location.port}"]
+def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, str]]:
+    """The client's headers that are for the backend."""
     for name, value in request.headers.items():
         lowered = name.lower()
         if lowered in PRIVATE or lowered.startswith(("impersonate-extra-", "x-remote-")):
             continue
         if lowered in HOP_BY_HOP and not (upgrade and lowered in ("connection", "upgrade")):
             continue
-        if lowered == "content-length" and request.headers.get("Transfer-Encoding"):
+        # The server has undone a body's compression, so that its length is another.
+        if lowered in ("content-length", "content-encoding") and (upgrade or "Content-Encoding" in request.headers):
             continue
-        if "\r" in value or "\n" in value:
-            continue
-        if lowered == "sec-websocket-protocol":
-            value = ", ".join(authenticators.without_token(value))
-        lines.append(f"{name}: {value}")
-    lines += [f"{name}: {value}" for name, value in extra]
+        yield name, ", ".join(authenticators.without_token(value)) if lowered == "sec-websocket-protocol" else value
+
+
+async def _ask(
+    backend: http1.Asking, request: web.BaseRequest, location: Location, extra: Headers, *, upgrade: bool, method: str = ""
+) -> http1.AnswerHead:
+    """Pass the request on, and wait for the beginning of the answer."""
+    headers = [("Host", f"{location.host}:{location.port}"), *_passed_on(request, upgrade), *extra]
+    has_body = request.can_read_body and not upgrade
     if not upgrade:
-        lines.append("Connection: close")
-        if request.can_read_body and "content-length" not in {n.lower() for n in request.headers}:
-            lines.append("Transfer-Encoding: chunked")
-    return ("\r\n".join(lines) + "\r\n\r\n").encode()
-
-
-async def _read_head(reader: asyncio.StreamReader) -> tuple[bytes, int, list[tuple[str, str]]]:
-    """(raw head, status, headers) of an answer."""
+        headers.append(("Connection", "close"))
+    if has_body and not any(name.lower() == "content-length" for name, _ in headers):
+        headers.append(("Transfer-Encoding", "chunked"))
     try:
-        raw = await reader.readuntil(b"\r\n\r\n")
-    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-        raise status.service_unavailable("error trying to reach service: EOF") from error
-    first, *rest = raw.decode("latin-1").split("\r\n")
-    parts = first.split(" ", 2)
-    if len(parts) < 2 or not parts[1].isdigit():
-        raise status.service_unavailable("error trying to reach service: malformed HTTP response")
-    headers = []
-    for line in rest:
-        name, colon, value = line.partition(":")
-        if colon:
-            headers.append((name.strip(), value.strip()))
-    return raw, int(parts[1]), headers
-
-
-class _Body:
-    """The body of an answer, whichever way its end is told."""
-
-    def __init__(self, reader: asyncio.StreamReader, code: int, headers: list[tuple[str, str]]) -> None:
-        self._reader = reader
-        lowered = {name.lower(): value for name, value in headers}
-        self._chunked = "chunked" in lowered.get("transfer-encoding", "").lower()
-        length = lowered.get("content-length")
-        self._left = 0 if code in (204, 304) else int(length) if length is not None and length.isdigit() and not self._chunked else None
-
-    async def read(self) -> bytes:
-        """The next piece; empty at the end."""
-        reader = self._reader
-        if self._chunked:
-            line = await reader.readline()
-            size = int(line.split(b";")[0].strip() or b"0", 16)
-            if size == 0:
-                return b""
-            data = await reader.readexactly(size)
-            await reader.readexactly(2)
-            return data
-        if self._left is None:
-            return await reader.read(CHUNK)
-        if self._left == 0:
-            return b""
-        data = await reader.read(min(CHUNK, self._left))
-        self._left -= len(data)
-        return data
+        backend.begin(method or request.method, urllib.parse.quote(location.target, safe=string.punctuation), headers)
+        if has_body:
+            async for data in request.content.iter_chunked(http1.CHUNK_BYTES):
+                await backend.write(data)
+        return await backend.answer()
+    except http1.ProtocolError as error:
+        raise status.service_unavailable(f"error trying to reach service: {error}") from error
 
 
 async def stream(
@@ -181,17 +140,15 @@ async def stream(
     """
     from kubette.kube_apiserver.subresources import proxied_links
 
-    reader, writer = await dialer.open(location, kubelet)
+    backend = http1.Asking(*await dialer.open(location, kubelet))
     try:
-        writer.write(_request_head(request, location, upgrade=False, method=method, extra=extra))
-        await _send_body(request, writer)
-        _, code, headers = await _read_head(reader)
-        body = _Body(reader, code, headers)
+        head = await _ask(backend, request, location, extra, upgrade=False, method=method)
+        code = head.status
         if checked and not 200 <= code <= 206:
-            return _refusal(code, await _short(body))
+            return _refusal(code, await backend.read_beginning(REFUSAL_BYTES_MAX))
         response = web.StreamResponse(status=code)
         place = f"{location.host}:{location.port}"
-        for name, value in headers:
+        for name, value in head.headers:
             if name.lower() == "location" and page_prefix:
                 value = proxied_links.moved(value, place, page_prefix)
             if name.lower() not in HOP_BY_HOP and name.lower() not in ("content-length", "date"):
@@ -201,8 +158,8 @@ async def stream(
         response.enable_chunked_encoding()
         await response.prepare(request)
         audit.started(request, code)
-        with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError, ValueError):
-            while data := await body.read():
+        with contextlib.suppress(ConnectionError, http1.ProtocolError):
+            while data := await backend.read():
                 if is_page and len(page) + len(data) <= PAGE_BYTES_MAX:
                     page += data
                     continue
@@ -215,127 +172,20 @@ async def stream(
         await response.write_eof()
         return response
     finally:
-        writer.close()
-
-
-async def _short(body: _Body) -> bytes:
-    """All of the body of a refusal; a few lines, as a rule."""
-    parts: list[bytes] = []
-    with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError, ValueError):
-        while len(parts) < 64 and (data := await body.read()):
-            parts.append(data)
-    return b"".join(parts)
-
-
-async def _send_body(request: web.BaseRequest, writer: asyncio.StreamWriter) -> None:
-    if not request.can_read_body:
-        return
-    chunked = "Content-Length" not in request.headers
-    async for data in request.content.iter_chunked(CHUNK):
-        writer.write(b"%x\r\n%b\r\n" % (len(data), data) if chunked else data)
-        await writer.drain()
-    if chunked:
-        writer.write(b"0\r\n\r\n")
-    await writer.drain()
-
-
-class _Tunnel(asyncio.Protocol):
-    """Takes the client's connection over from the HTTP server: bytes go to the backend, with back-pressure both ways."""
-
-    def __init__(self, client: asyncio.Transport, backend: asyncio.StreamWriter) -> None:
-        self._client, self._backend = client, backend
-        self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._writable = asyncio.Event()
-        self._writable.set()
-        self._pumping: asyncio.Event = asyncio.Event()
-        self._buffer: list[bytes] = []
-        self._eof = False
-
-    def data_received(self, data: bytes) -> None:
-        self._buffer.append(data)
-        self._pumping.set()
-        if sum(map(len, self._buffer)) > 4 * CHUNK:
-            self._client.pause_reading()
-
-    def eof_received(self) -> bool:
-        self._eof = True
-        self._pumping.set()
-        return False
-
-    def connection_lost(self, exc: BaseException | None) -> None:
-        self._eof = True
-        self._pumping.set()
-        self._writable.set()
-        if not self.closed.done():
-            self.closed.set_result(None)
-
-    def pause_writing(self) -> None:
-        self._writable.clear()
-
-    def resume_writing(self) -> None:
-        self._writable.set()
-
-    async def to_backend(self) -> None:
-        while True:
-            await self._pumping.wait()
-            self._pumping.clear()
-            data, self._buffer = b"".join(self._buffer), []
-            if data:
-                self._backend.write(data)
-                await self._backend.drain()
-                if not self._client.is_closing():
-                    self._client.resume_reading()
-            if self._eof and not self._buffer:
-                return
-
-    async def to_client(self, reader: asyncio.StreamReader) -> None:
-        while data := await reader.read(CHUNK):
-            await self._writable.wait()
-            if self._client.is_closing():
-                return
-            self._client.write(data)
+        backend.writer.close()
 
 
 async def upgrade(dialer: Opener, request: web.BaseRequest, location: Location, *, kubelet: bool, extra: Headers = ()) -> Answer | web.StreamResponse:
     """Join the client's connection with one to `location`. Returns an answer only when the backend refuses the upgrade."""
-    transport = request.transport
-    if transport is None:
-        raise ConnectionResetError
-    reader, writer = await dialer.open(location, kubelet)
+    backend = http1.Asking(*await dialer.open(location, kubelet))
     try:
-        writer.write(_request_head(request, location, upgrade=True, extra=extra))
-        await writer.drain()
-        raw, code, headers = await _read_head(reader)
-        if code != 101:
-            return _refusal(code, await _short(_Body(reader, code, headers)))
-        tunnel, original = _Tunnel(transport, writer), transport.get_protocol()
-        # From here on the HTTP server sees nothing of this connection; bytes it had already read follow the handshake.
-        early = bytes(getattr(original, "_message_tail", b""))
-        transport.set_protocol(tunnel)
-        try:
-            transport.write(raw)
-            audit.started(request, code)
-            if early:
-                tunnel.data_received(early)
-            await _join(tunnel, reader)
-        finally:
-            if not transport.is_closing():
-                transport.close()
-            # The server that accepted the connection must forget it.
-            original.connection_lost(None)
+        head = await _ask(backend, request, location, extra, upgrade=True)
+        if head.status != 101:
+            return _refusal(head.status, await backend.read_beginning(REFUSAL_BYTES_MAX))
+        audit.started(request, head.status)
+        await tunnel.join(request, backend, head, IDLE_TIMEOUT_S)
     finally:
-        writer.close()
-    # There is nothing to answer on a connection that is gone: this ends the handler without a word in the log.
-    raise asyncio.CancelledError
-
-
-async def _join(tunnel: _Tunnel, reader: asyncio.StreamReader) -> None:
-    """Until either side ends."""
-    with contextlib.suppress(ConnectionError, TimeoutError, ssl.SSLError):
-        async with asyncio.timeout(IDLE_TIMEOUT_S):
-            async with Scope() as scope:
-                ways = [scope.start(tunnel.to_backend()), scope.start(tunnel.to_client(reader))]
-                await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
+        backend.writer.close()
 
 
 def _refusal(code: int, body: bytes) -> Answer:

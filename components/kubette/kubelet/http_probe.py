@@ -5,14 +5,15 @@ Written on a plain connection: an HTTP client library for a GET each second woul
 
 import asyncio
 import ssl
+import string
+import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import version
+from kubette.component_base import http1, version
 
 BODY_BYTES_MAX = 10 * 1024  # what upstream reads of a probe's answer
-HEADER_BYTES_MAX = 64 * 1024
 REDIRECTS_MAX = 10
 
 
@@ -88,26 +89,15 @@ async def _get_once(request: Request, context: ssl.SSLContext | None) -> tuple[i
     if not request.host:
         raise ProbeError("no IP address")
     secure = (context or unverified()) if request.scheme == "https" else None
-    reader, writer = await asyncio.open_connection(request.host, request.port, ssl=secure, limit=HEADER_BYTES_MAX)
+    container = http1.Asking(*await asyncio.open_connection(request.host, request.port, ssl=secure))
     try:
         host = f"[{request.host}]" if ":" in request.host else request.host
-        headers = {"Host": f"{host}:{request.port}", **request.headers}
-        lines = [f"GET {request.path} HTTP/1.1", *(f"{k}: {v}" for k, v in headers.items()), "", ""]
-        writer.write("\r\n".join(lines).encode())
-        head = await reader.readuntil(b"\r\n\r\n")
-        first, *rest = head.decode("latin-1").split("\r\n")
-        words = first.split(" ", 2)
-        if len(words) < 2 or not words[0].startswith("HTTP/") or not words[1].isdigit():
-            raise ProbeError(f'net/http: HTTP/1.x transport connection broken: malformed HTTP response "{first[:100]}"')
-        answer = {}
-        for line in rest:
-            name, colon, value = line.partition(":")
-            if colon:
-                answer[name.strip().lower()] = value.strip()
-        length = int(answer.get("content-length", "-1") or -1)
-        body = await reader.read(BODY_BYTES_MAX if length < 0 else min(length, BODY_BYTES_MAX)) if length != 0 else b""
-        return int(words[1]), answer, body
-    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-        raise ProbeError("EOF") from error
+        headers = {"Host": f"{host}:{request.port}", **{name.title(): value for name, value in request.headers.items()}}
+        headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
+        container.begin("GET", urllib.parse.quote(request.path, safe=string.punctuation), headers.items())
+        head = await container.answer()
+        return head.status, {name.lower(): value for name, value in head.headers}, await container.read_beginning(BODY_BYTES_MAX)
+    except http1.ProtocolError as error:
+        raise ProbeError(str(error)) from error
     finally:
-        writer.close()
+        container.writer.close()

@@ -10,7 +10,7 @@ import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from kubette.component_base import logs
+from kubette.component_base import http1, logs
 from kubette.machines import spec
 from kubette.machines.forwarding import Candidate
 
@@ -91,10 +91,8 @@ async def _answers(address: str, context: ssl.SSLContext) -> bool:
     try:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             reader, writer = await asyncio.open_connection(address, spec.API_PORT, ssl=context)
-            writer.write(f"GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n".encode())
-            status = (await reader.readline()).split()
             # 401 and 403: it answers, but not to strangers.
-            return len(status) > 1 and status[1].isdigit() and int(status[1]) < 500
+            return (await http1.Asking(reader, writer).get("/readyz", address)).status < 500
     except (OSError, TimeoutError, ValueError):
         return False
     finally:

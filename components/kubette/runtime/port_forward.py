@@ -27,32 +27,32 @@ PAIR_TIMEOUT_S = 30.0
 Dial = Callable[[int], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]]]
 
 
-async def serve(request: wire.Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, dial: Dial, ports: tuple[int, ...]) -> None:
+async def serve(request: wire.Request, dial: Dial, ports: tuple[int, ...]) -> None:
     """Upgrade the connection and forward over it until the client hangs up."""
     if request.is_spdy:
         if wire.choose(request.listed("x-stream-protocol-version"), (SPDY_PROTOCOL, "")) is None:
-            await wire.refuse(
-                writer, 403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
+            await request.refuse(
+                403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
             )
             return
-        await _forward_spdy(wire.SpdyServer(await wire.accept_spdy(reader, writer, SPDY_PROTOCOL)), dial)
+        await _forward_spdy(wire.SpdyServer(await request.accept_spdy(SPDY_PROTOCOL)), dial)
     elif request.is_websocket:
         protocol = wire.choose(request.listed("sec-websocket-protocol"), WEBSOCKET_PROTOCOLS)
         if protocol is None:
-            await wire.refuse(writer, 400, "unable to upgrade: unsupported protocol")
+            await request.refuse(400, "unable to upgrade: unsupported protocol")
             return
-        messages = await wire.accept_websocket(request, reader, writer, protocol)
+        messages = await request.accept_websocket(protocol)
         if protocol == TUNNEL_PROTOCOL:
             await _forward_spdy(wire.SpdyServer(messages), dial)
         else:
             await _forward_channels(messages, dial, ports)
     else:
-        await wire.refuse(writer, 400, "Upgrade request required")
+        await request.refuse(400, "Upgrade request required")
 
 
 async def _forward_spdy(server: wire.SpdyServer, dial: Dial) -> None:
     waiting: dict[str, wire.SpdyStream] = {}
-    async with tasks.Scope() as group:
+    async with tasks.Scope(wire.report) as group:
         running: set[asyncio.Task[None]] = set()
         async for stream in server:
             request_id = stream.headers.get("requestid", "")
@@ -126,7 +126,7 @@ async def _forward_channels(messages: wire.Messages, dial: Dial, ports: tuple[in
     A channel has no end of its own: when the last of the pod's connections is over, so is the client's.
     """
     writers: dict[int, asyncio.StreamWriter] = {}
-    async with tasks.Scope() as group:
+    async with tasks.Scope(wire.report) as group:
         readers: list[asyncio.Task[None]] = []
         for index, port in enumerate(ports):
             for channel in (2 * index, 2 * index + 1):

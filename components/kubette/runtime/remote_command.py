@@ -65,8 +65,6 @@ class Client(Protocol):
 
 async def serve(
     request: wire.Request,
-    reader: asyncio.StreamReader,
-    writer: asyncio.StreamWriter,
     open_session: SessionOpener,
     command: sessions.Command,
     reports_exit: bool,
@@ -76,23 +74,21 @@ async def serve(
     if request.is_websocket:
         protocol = wire.choose(request.listed("sec-websocket-protocol"), WEBSOCKET_PROTOCOLS)
         if protocol is None:
-            await wire.refuse(writer, 400, "unable to upgrade: unsupported protocol")
+            await request.refuse(400, "unable to upgrade: unsupported protocol")
             return
-        client = _WebSocketClient(await wire.accept_websocket(request, reader, writer, protocol), protocol)
+        client = _WebSocketClient(await request.accept_websocket(protocol), protocol)
         await client.greet(command)
     elif request.is_spdy:
         protocol = wire.choose(request.listed("x-stream-protocol-version"), SPDY_PROTOCOLS)
         if protocol is None:
-            await wire.refuse(
-                writer, 403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
+            await request.refuse(
+                403, f"unable to upgrade: unable to negotiate protocol: client supports {request.listed('x-stream-protocol-version')}"
             )
             return
-        client = _SpdyClient(wire.SpdyServer(await wire.accept_spdy(reader, writer, protocol)), protocol)
+        client = _SpdyClient(wire.SpdyServer(await request.accept_spdy(protocol)), protocol)
         await client.collect(command)
     else:
-        await wire.refuse(
-            writer, 400, "you must specify at least 1 of stdin, stdout, stderr" if request.method == "GET" else "Upgrade request required"
-        )
+        await request.refuse(400, "you must specify at least 1 of stdin, stdout, stderr" if request.method == "GET" else "Upgrade request required")
         return
     await _carry(client, open_session, reports_exit)
 
@@ -100,7 +96,7 @@ async def serve(
 async def _carry(client: Client, open_session: SessionOpener, reports_exit: bool) -> None:
     try:
         # In this order: nobody waits for the session's streams any more when they are closed.
-        async with open_session() as session, tasks.Scope() as group:
+        async with open_session() as session, tasks.Scope(wire.report) as group:
             incoming = group.start(_pump_input(client, session))
             outgoing = group.start(_pump_output(client, session))
             # A client that goes away ends the session; so does the end of the output.
@@ -226,7 +222,7 @@ class _SpdyClient:
             if name == "stdin":
                 await queue.put(("stdin", b""))
 
-        async with tasks.Scope() as group:
+        async with tasks.Scope(wire.report) as group:
             readers = [group.start(read_connection())]
             readers += [group.start(read_stream(name)) for name in ("stdin", "resize") if name in self._streams]
             try:

@@ -2,7 +2,7 @@
 
 It listens on 127.0.0.1 only. An address carries a token that is good for one connection within a minute (upstream's streaming request cache); kubelet and API
 server pass the upgraded connection through as bytes, so that this module meets the user's own client: WebSocket (v5, v4 and older sub-protocols), SPDY/3.1,
-and SPDY tunnelled in a WebSocket. One request head is read here by hand: after it, the connection is no HTTP any more.
+and SPDY tunnelled in a WebSocket. After the head of one request the connection is no HTTP any more.
 """
 
 import asyncio
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
-from kubette.component_base import logs
+from kubette.component_base import http1, logs
 from kubette.runtime import port_forward, remote_command, sessions, wire
 from kubette.runtime.errors import CriError
 from kubette.stdx import clock, tasks
@@ -22,7 +22,6 @@ log = logs.logger(__name__)
 
 TOKENS_MAX = 1000
 TOKEN_S = 60.0
-HEAD_BYTES_MAX = 64 << 10
 HEAD_TIMEOUT_S = 10.0
 # kubelet's streamingConnectionIdleTimeout.
 IDLE_TIMEOUT_S = 4 * 3600.0
@@ -91,7 +90,7 @@ class Server:
             def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
                 scope.start(self._connection(reader, writer), name="streaming")
 
-            server = await asyncio.start_server(connected, "127.0.0.1", port, limit=HEAD_BYTES_MAX)
+            server = await asyncio.start_server(connected, "127.0.0.1", port, limit=http1.HEAD_BYTES_MAX)
             self.port = server.sockets[0].getsockname()[1]
             try:
                 yield
@@ -101,10 +100,11 @@ class Server:
     async def _connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             async with asyncio.timeout(HEAD_TIMEOUT_S):
-                request = wire.parse_head(await reader.readuntil(b"\r\n\r\n"))
+                client = http1.Answering(reader, writer)
+                request = wire.Request(client, await client.request())
             async with asyncio.timeout(IDLE_TIMEOUT_S):
-                await self._serve(request, reader, writer)
-        except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, *wire.PROTOCOL_ERRORS) as error:
+                await self._serve(request)
+        except (OSError, TimeoutError, EOFError, *wire.PROTOCOL_ERRORS) as error:
             log.v(2, "Streaming connection ended", err=error)
         except Exception as error:
             log.error("Streaming connection failed", err=error)
@@ -112,13 +112,13 @@ class Server:
             with contextlib.suppress(ConnectionError):
                 writer.close()
 
-    async def _serve(self, request: wire.Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve(self, request: wire.Request) -> None:
         ticket = self._redeem(urlsplit(request.target).path)
         if ticket is None:
-            await wire.refuse(writer, 404, "page not found")
+            await request.refuse(404, "page not found")
             return
         if isinstance(ticket, PortForwardTicket):
             dial: Callable[[int], Awaitable[Any]] = lambda port: self._backend.dial(ticket.sandbox_id, port)  # noqa: E731
-            await port_forward.serve(request, reader, writer, dial, ticket.ports)
+            await port_forward.serve(request, dial, ticket.ports)
         else:
-            await remote_command.serve(request, reader, writer, lambda: self._backend.session(ticket), ticket.command, isinstance(ticket, ExecTicket))
+            await remote_command.serve(request, lambda: self._backend.session(ticket), ticket.command, isinstance(ticket, ExecTicket))

@@ -1,61 +1,58 @@
-"""Upgraded connections: the HTTP head by hand, then messages of a WebSocket or the bytes of a SPDY connection.
+"""Upgraded connections: the HTTP head, then messages of a WebSocket or the bytes of a SPDY connection.
 
-`upgrade` answers 101 and gives a `Bytes` (SPDY, plain or tunnelled in a WebSocket) or a `Messages` (WebSocket); both have back-pressure by `drain`.
+A `Request` answers 101 and gives a `Bytes` (SPDY, plain or tunnelled in a WebSocket) or a `Messages` (WebSocket); both have back-pressure by `drain`.
 """
 
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass, field
 
-from kubette.runtime import spdy, websocket
+from wsproto import events
+from wsproto.connection import Connection, ConnectionState, ConnectionType
+from wsproto.frame_protocol import CloseReason
+from wsproto.utilities import generate_accept_token
+
+from kubette.component_base import http1, logs
+from kubette.runtime import spdy
+
+log = logs.logger(__name__)
 
 READ_BYTES = 64 << 10
-_REASONS = {400: "Bad Request", 403: "Forbidden", 404: "Not Found", 405: "Method Not Allowed", 500: "Internal Server Error"}
-PROTOCOL_ERRORS = (websocket.ProtocolError, spdy.ProtocolError, ValueError)
+# What upstream's server takes (the limit of golang.org/x/net/websocket): the Python client sends what it is given as one message.
+MESSAGE_BYTES_MAX = 32 << 20
+PROTOCOL_ERRORS = (spdy.ProtocolError, ValueError)
 
 
-@dataclass(frozen=True, slots=True)
 class Request:
-    """A request's head. Header names are lower case; repeated ones are joined by commas."""
+    """A request to upgrade, and the three answers to it."""
 
-    method: str
-    target: str
-    headers: dict[str, str] = field(default_factory=dict)
+    def __init__(self, client: http1.Answering, head: http1.RequestHead) -> None:
+        self._client, self._head = client, head
+        self.method, self.target, self.listed = head.method, head.target, head.listed
+        wanted = [name.lower() for name in head.listed("upgrade")]
+        self.is_websocket, self.is_spdy = "websocket" in wanted, "spdy/3.1" in wanted
 
-    def listed(self, name: str) -> list[str]:
-        return [part.strip() for part in self.headers.get(name, "").split(",") if part.strip()]
+    async def refuse(self, status: int, text: str) -> None:
+        body = text.encode() + b"\n"
+        headers = {"Content-Type": "text/plain; charset=utf-8", "Content-Length": str(len(body)), "Connection": "close"}
+        await self._client.answer(status, headers.items(), body)
 
-    @property
-    def is_websocket(self) -> bool:
-        return "websocket" in [v.lower() for v in self.listed("upgrade")]
+    async def accept_websocket(self, protocol: str) -> "Messages":
+        key = generate_accept_token(self._head.get("sec-websocket-key").encode()).decode()
+        await self._switch({"Upgrade": "websocket", "Sec-WebSocket-Accept": key, "Sec-WebSocket-Protocol": protocol})
+        return Messages(self._client.reader, self._client.writer)
 
-    @property
-    def is_spdy(self) -> bool:
-        return "spdy/3.1" in [v.lower() for v in self.listed("upgrade")]
+    async def accept_spdy(self, protocol: str) -> "Bytes":
+        await self._switch({"Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": protocol})
+        return Bytes(self._client.reader, self._client.writer)
 
-
-def parse_head(head: bytes) -> Request:
-    """A request head up to its empty line. Raises ValueError."""
-    lines = head.decode("latin-1").split("\r\n")
-    method, target, version = lines[0].split(" ")
-    if not version.startswith("HTTP/1."):
-        raise ValueError(f"not HTTP/1: {version}")
-    headers: dict[str, str] = {}
-    for line in lines[1:]:
-        if line:
-            name, _, value = line.partition(":")
-            key = name.strip().lower()
-            headers[key] = f"{headers[key]},{value.strip()}" if key in headers else value.strip()
-    return Request(method, target, headers)
+    async def _switch(self, headers: dict[str, str]) -> None:
+        await self._client.answer(101, [("Connection", "Upgrade"), *((name, value) for name, value in headers.items() if value)])
 
 
-async def refuse(writer: asyncio.StreamWriter, status: int, text: str) -> None:
-    """An ordinary answer instead of an upgrade."""
-    body = text.encode() + b"\n"
-    head = f"HTTP/1.1 {status} {_REASONS.get(status, '')}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n"
-    writer.write(head.encode() + body)
-    await writer.drain()
+def report(error: BaseException) -> None:
+    """One direction or stream of a connection has failed; the others may still have something to deliver."""
+    log.info("Stream ended", err=error)
 
 
 def choose(offered: Sequence[str], supported: Sequence[str]) -> str | None:
@@ -65,61 +62,43 @@ def choose(offered: Sequence[str], supported: Sequence[str]) -> str | None:
     return next((name for name in offered if name in supported), None)
 
 
-async def _switch(writer: asyncio.StreamWriter, headers: dict[str, str]) -> None:
-    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items() if value)
-    writer.write(f"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n{lines}\r\n".encode())
-    await writer.drain()
-
-
-async def accept_websocket(request: Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, protocol: str) -> "Messages":
-    """101 for a WebSocket with a sub-protocol."""
-    key = websocket.accept_key(request.headers.get("sec-websocket-key", ""))
-    await _switch(writer, {"Upgrade": "websocket", "Sec-WebSocket-Accept": key, "Sec-WebSocket-Protocol": protocol})
-    return Messages(reader, writer)
-
-
-async def accept_spdy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, protocol: str) -> "Bytes":
-    """101 for SPDY/3.1 with a stream protocol version."""
-    await _switch(writer, {"Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": protocol})
-    return Bytes(reader, writer)
-
-
 class Messages:
     """A WebSocket's messages. Pings are answered, a close ends the iteration."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
-        self._decoder = websocket.Decoder()
-        self._closed = False
+        self._frames = Connection(ConnectionType.SERVER)
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
+        message = bytearray()
         while data := await self._reader.read(READ_BYTES):
-            try:
-                messages = self._decoder.feed(data)
-            except websocket.ProtocolError as error:
-                await self.close(error.code, str(error))
-                return
-            for message in messages:
-                if message.opcode == websocket.CLOSE:
-                    await self.close()
+            self._frames.receive_data(data)
+            for event in self._frames.events():
+                if isinstance(event, events.CloseConnection):  # the client's, or the parser's verdict on a broken frame
+                    await self.close(event.code, event.reason or "")
                     return
-                if message.opcode == websocket.PING:
-                    self._writer.write(websocket.encode(websocket.PONG, message.data))
-                elif message.opcode in (websocket.TEXT, websocket.BINARY):
-                    yield message.data
+                if isinstance(event, events.Ping) and self._frames.state is ConnectionState.OPEN:
+                    self._writer.write(self._frames.send(event.response()))
+                elif isinstance(event, events.Message):
+                    message += event.data.encode() if isinstance(event.data, str) else event.data
+                    if len(message) > MESSAGE_BYTES_MAX:
+                        await self.close(CloseReason.MESSAGE_TOO_BIG, "message too big")
+                        return
+                    if event.message_finished:
+                        yield bytes(message)
+                        message.clear()
 
     async def send(self, data: bytes, text: bool = False) -> None:
-        if not self._closed:
-            self._writer.write(websocket.encode(websocket.TEXT if text else websocket.BINARY, data))
+        if self._frames.state is ConnectionState.OPEN:
+            self._writer.write(self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data)))
             await self._writer.drain()
 
-    async def close(self, code: int = websocket.NORMAL_CLOSURE, reason: str = "") -> None:
+    async def close(self, code: int = CloseReason.NORMAL_CLOSURE, reason: str = "") -> None:
         """Send the close frame, once."""
-        if not self._closed:
-            self._closed = True
+        if self._frames.state in (ConnectionState.OPEN, ConnectionState.REMOTE_CLOSING):
             with contextlib.suppress(ConnectionError):
-                self._writer.write(websocket.encode_close(code, reason))
+                self._writer.write(self._frames.send(events.CloseConnection(code, reason or None)))
                 await self._writer.drain()
 
 

@@ -1,12 +1,13 @@
 """A client's frames, however they are cut, come out as the same messages."""
 
+import asyncio
 import struct
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.runtime import websocket
+from kubette.runtime import wire
 
 
 def _frame(opcode: int, data: bytes, final: bool = True, mask: bytes = b"\x01\x02\x03\x04") -> bytes:
@@ -22,30 +23,53 @@ def _frame(opcode: int, data: bytes, final: bool = True, mask: bytes = b"\x01\x0
     return bytes([0x80 * final | opcode]) + length + mask + masked
 
 
+class Client:
+    """Both ends of a connection's bytes."""
+
+    def __init__(self, pieces):
+        self.pieces, self.got = list(pieces), b""
+
+    async def read(self, _):
+        return self.pieces.pop(0) if self.pieces else b""
+
+    def write(self, data):
+        self.got += data
+
+    async def drain(self):
+        pass
+
+
+def exchange(*pieces):
+    """The messages that the server sees, and the bytes that it answers."""
+    client = Client(pieces)
+
+    async def messages():
+        return [each async for each in wire.Messages(client, client)]
+
+    return asyncio.run(messages()), client.got
+
+
 @given(st.lists(st.binary(max_size=300), max_size=5), st.integers(1, 64))
 def test_messages_survive_any_segmentation(messages: list[bytes], size: int) -> None:
-    wire = b"".join(_frame(websocket.BINARY, m) for m in messages)
-    decoder = websocket.Decoder()
-    seen = [m for at in range(0, len(wire), size) for m in decoder.feed(wire[at : at + size])]
-    assert seen == [websocket.Message(websocket.BINARY, m) for m in messages]
+    sent = b"".join(_frame(2, m) for m in messages)
+    assert exchange(*(sent[at : at + size] for at in range(0, len(sent), size))) == (messages, b"")
 
 
-def test_a_control_frame_may_come_between_the_parts_of_a_message() -> None:
-    wire = _frame(websocket.TEXT, b"ab", final=False) + _frame(websocket.PING, b"?") + _frame(0, b"cd")
-    assert websocket.Decoder().feed(wire) == [websocket.Message(websocket.PING, b"?"), websocket.Message(websocket.TEXT, b"abcd")]
+def test_a_ping_between_the_parts_of_a_message_is_answered() -> None:
+    assert exchange(_frame(1, b"ab", final=False) + _frame(9, b"?") + _frame(0, b"cd")) == ([b"abcd"], b"\x8a\x01?")
 
 
-@pytest.mark.parametrize("length", [125, 126, 65535, 65536])
-def test_lengths_at_the_borders_of_their_encodings(length: int) -> None:
-    assert websocket.Decoder().feed(_frame(2, b"x" * length)) == [websocket.Message(2, b"x" * length)]
-    assert websocket.encode(2, b"x" * length)[-length:] == b"x" * length
-
-
-@pytest.mark.parametrize("wire", [b"\x82\x01a", _frame(0, b"x"), _frame(1, b"a", final=False) + _frame(1, b"b"), b"\x82\xff" + b"\xff" * 8])
-def test_a_broken_protocol_is_refused(wire: bytes) -> None:
-    with pytest.raises(websocket.ProtocolError):
-        websocket.Decoder().feed(wire)
-
-
-def test_accept_key_is_that_of_the_rfc() -> None:
-    assert websocket.accept_key("dGhlIHNhbXBsZSBub25jZQ==") == "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
+@pytest.mark.parametrize(
+    ("sent", "code"),
+    [
+        (b"\x82\x01a", 1002),
+        (_frame(0, b"x"), 1002),
+        (_frame(1, b"a", final=False) + _frame(1, b"b"), 1002),
+        (_frame(2, b"x" * 11), 1009),
+        (_frame(8, b"\x03\xe8"), 1000),
+    ],
+)
+def test_the_end_of_a_connection_is_told_with_its_cause(sent: bytes, code: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(wire, "MESSAGE_BYTES_MAX", 10)
+    messages, got = exchange(sent, _frame(2, b"late"))
+    assert (messages, got[0], int.from_bytes(got[2:4])) == ([], 0x88, code)

@@ -5,7 +5,7 @@ import re
 from typing import Any
 
 from kubette.apimachinery import status
-from kubette.component_base import tls
+from kubette.component_base import http1, tls
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
@@ -27,18 +27,18 @@ async def _process(port: int) -> tuple[bool, str]:
     location = Location("https", "127.0.0.1", port, "/healthz")
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            reader, writer = await connect(location, tls.client_context(verify=False), "127.0.0.1")
+            process = http1.Asking(*await connect(location, tls.client_context(verify=False), "127.0.0.1"))
             try:
-                writer.write(b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n")
-                answer = (await reader.read(4096)).decode("latin-1")
+                head = await process.get(location.target, location.host)
+                said = await process.read_beginning(4096)
             finally:
-                writer.close()
+                process.writer.close()
     except TimeoutError:
         return False, f'Get "https://127.0.0.1:{port}/healthz": context deadline exceeded'
-    except (OSError, status.ApiError) as error:
+    except (OSError, http1.ProtocolError, status.ApiError) as error:
         why = re.sub(r"^error trying to reach service: ", "", str(error))
         return False, f'Get "https://127.0.0.1:{port}/healthz": {why}'
-    return answer.startswith("HTTP/1.1 200"), answer.rpartition("\r\n\r\n")[2].strip() or "ok"
+    return head.status == 200, said.decode(errors="replace").strip() or "ok"
 
 
 async def _etcd(call: Call) -> tuple[bool, str]:

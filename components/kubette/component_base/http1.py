@@ -1,0 +1,150 @@
+"""HTTP/1.1 on a connection that its user opens and closes: where it may become something else afterwards, or where a pool of connections costs more than it saves."""
+
+import asyncio
+import contextlib
+import http
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import h11
+
+CHUNK_BYTES = 64 << 10
+HEAD_BYTES_MAX = 64 << 10
+
+Headers = Sequence[tuple[str, str]]
+
+
+class ProtocolError(ValueError):
+    """What came, or was to be sent, is no HTTP; or it ended too early."""
+
+
+@dataclass(frozen=True, slots=True)
+class Head:
+    """Of a request or an answer."""
+
+    headers: Headers
+
+    def get(self, name: str) -> str:
+        """By its name in lower case; repeated ones are joined by commas."""
+        return ",".join(value for each, value in self.headers if each.lower() == name)
+
+    def listed(self, name: str) -> list[str]:
+        return [part.strip() for part in self.get(name).split(",") if part.strip()]
+
+
+@dataclass(frozen=True, slots=True)
+class RequestHead(Head):
+    method: str
+    target: str
+
+
+@dataclass(frozen=True, slots=True)
+class AnswerHead(Head):
+    status: int
+    received: bytes  # as it came, with whatever came right behind it
+
+
+class _Side:
+    """One request and its answer. Methods raise OSError and ProtocolError; the caller sets the time limit."""
+
+    def __init__(self, role: Any, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.reader, self.writer = reader, writer
+        self._http = h11.Connection(role, HEAD_BYTES_MAX)
+
+    def _next_nowait(self) -> Any:
+        try:
+            return self._http.next_event()
+        except h11.RemoteProtocolError as error:
+            raise ProtocolError(str(error)) from None
+
+    async def read(self) -> bytes:
+        """The next piece of the other side's body; empty at its end."""
+        while self._http.their_state is h11.SEND_BODY:
+            event = self._next_nowait()
+            if event is h11.NEED_DATA:
+                self._http.receive_data(await self.reader.read(CHUNK_BYTES))
+            elif isinstance(event, h11.Data) and event.data:
+                return bytes(event.data)
+        return b""
+
+    async def read_beginning(self, bytes_max: int) -> bytes:
+        """The body, as far as it arrives and is wanted."""
+        body = b""
+        with contextlib.suppress(ConnectionError, ProtocolError):
+            while len(body) < bytes_max and (data := await self.read()):
+                body += data
+        return body[:bytes_max]
+
+
+class Asking(_Side):
+    """The client's side."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        super().__init__(h11.CLIENT, reader, writer)
+
+    def begin(self, method: str, target: str, headers: Iterable[tuple[str, str]]) -> None:
+        try:
+            self.writer.write(self._http.send(h11.Request(method=method, target=target, headers=_encoded(headers))))
+        except (h11.LocalProtocolError, UnicodeError) as error:
+            raise ProtocolError(f"net/http: invalid request: {error}") from None
+
+    async def write(self, data: bytes) -> None:
+        """A piece of the body that the headers have announced."""
+        self.writer.write(self._http.send(h11.Data(data)))
+        await self.writer.drain()
+
+    async def answer(self) -> AnswerHead:
+        """End the request, and wait for the final answer or a change of protocol."""
+        if end := self._http.send(h11.EndOfMessage()):
+            self.writer.write(end)
+        received = b""
+        while len(received) <= HEAD_BYTES_MAX + CHUNK_BYTES:
+            try:
+                event = self._next_nowait()
+            except ProtocolError:
+                break
+            if event is h11.NEED_DATA:
+                if not (data := await self.reader.read(CHUNK_BYTES)):
+                    raise ProtocolError("EOF")
+                received += data
+                self._http.receive_data(data)
+            elif event.status_code >= 200 or event.status_code == 101:
+                return AnswerHead(_decoded(event), event.status_code, received)
+        first_line = received.splitlines()[0][:100].decode("latin-1")
+        raise ProtocolError(f'net/http: HTTP/1.x transport connection broken: malformed HTTP response "{first_line}"')
+
+    async def get(self, target: str, host: str) -> AnswerHead:
+        self.begin("GET", target, [("Host", host), ("Connection", "close")])
+        return await self.answer()
+
+
+class Answering(_Side):
+    """The server's side."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        super().__init__(h11.SERVER, reader, writer)
+
+    async def request(self) -> RequestHead:
+        """Reads no further than the head: what follows may be another protocol's. Raises EOFError too."""
+        try:
+            self._http.receive_data(await self.reader.readuntil(b"\r\n\r\n"))
+        except asyncio.LimitOverrunError:
+            raise ProtocolError("the head of the request is too long") from None
+        event = self._next_nowait()
+        return RequestHead(_decoded(event), event.method.decode(), event.target.decode())
+
+    async def answer(self, status: int, headers: Iterable[tuple[str, str]], body: bytes = b"") -> None:
+        """The whole answer; after a 101 the connection is the caller's."""
+        kind = h11.InformationalResponse if status < 200 else h11.Response
+        head = self._http.send(kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase))
+        self.writer.write(head + body)
+        await self.writer.drain()
+
+
+def _encoded(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
+    return [(name.encode(), value.strip().encode(errors="surrogateescape")) for name, value in headers]
+
+
+def _decoded(event: Any) -> Headers:
+    return [(name.decode(), value.decode(errors="replace")) for name, value in event.headers.raw_items()]
