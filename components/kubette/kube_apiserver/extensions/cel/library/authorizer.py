@@ -1,0 +1,98 @@
+"""Pure: `authorizer.group('').resource('pods').check('create').allowed()`.
+
+An expression cannot wait. A question without an answer ends its run with `Unanswered`; the caller asks the authorizer, notes the answer, and runs
+it again. The price of a check lets an expression ask two questions.
+"""
+
+import math
+from dataclasses import dataclass, field, replace
+from typing import Any, ClassVar, TypeVar
+
+from kubette.apimachinery import names
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
+from kubette.kube_apiserver.extensions.cel.library.overload import LIST_COST, OBJECT_COST, by_size, overload, scan
+from kubette.kube_apiserver.extensions.cel.values import EvaluationError
+
+Answers = list[tuple[AuthzAttributes, Decision]]
+
+
+class Unanswered(Exception):
+    def __init__(self, question: AuthzAttributes) -> None:
+        self.question = question
+
+
+@dataclass(frozen=True, slots=True)
+class Asking:
+    """A question as far as it has been put."""
+
+    cel_type: ClassVar[str] = "kubernetes.authorization.Authorizer"
+    question: AuthzAttributes
+    answers: Answers = field(compare=False)
+
+
+class PathCheck(Asking):
+    cel_type = "kubernetes.authorization.PathCheck"
+
+
+class GroupCheck(Asking):
+    cel_type = "kubernetes.authorization.GroupCheck"
+
+
+class ResourceCheck(Asking):
+    cel_type = "kubernetes.authorization.ResourceCheck"
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    cel_type: ClassVar[str] = "kubernetes.authorization.Decision"
+    decision: Decision
+
+
+Stage = TypeVar("Stage", bound=Asking)
+
+
+def _further(stage: type[Stage], asking: Asking, **parts: Any) -> Stage:
+    for needed in ("path", "resource"):
+        if needed in parts and not parts[needed].strip():
+            raise EvaluationError(f"{needed} must not be empty")
+    return stage(replace(asking.question, **parts), asking.answers)
+
+
+def _service_account(asking: Asking, namespace: str, name: str) -> Asking:
+    if names.dns1123_subdomain(name):
+        raise EvaluationError("Invalid service account name")
+    if names.dns1123_label(namespace):
+        raise EvaluationError("Invalid service account namespace")
+    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
+    return _further(Asking, asking, user=UserInfo(f"system:serviceaccount:{namespace}:{name}", groups=groups))
+
+
+def _check(asking: Asking, verb: str) -> Answer:
+    question = replace(asking.question, verb=verb)
+    for asked, decision in asking.answers:
+        if asked == question:
+            return Answer(decision)
+    raise Unanswered(question)
+
+
+_ROOT, _PATH, _GROUP, _RESOURCE, _ANSWER = Asking.cel_type, PathCheck.cel_type, GroupCheck.cel_type, ResourceCheck.cel_type, Answer.cel_type
+OVERLOADS = [
+    overload(f".serviceAccount({_ROOT}, string, string) {_ROOT}", _service_account),
+    overload(f".path({_ROOT}, string) {_PATH}", lambda asking, path: _further(PathCheck, asking, path=path, is_resource=False)),
+    overload(f".group({_ROOT}, string) {_GROUP}", lambda asking, group: _further(GroupCheck, asking, group=group, version="*")),
+    overload(f".resource({_GROUP}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, resource=name)),
+    overload(f".subresource({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, subresource=name)),
+    overload(f".namespace({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, namespace=name)),
+    overload(f".name({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, name=name)),
+    *(overload(f".check({stage}, string) {_ANSWER}", _check, by_size(lambda *_: 350_000)) for stage in (_PATH, _RESOURCE)),
+    overload(f".allowed({_ANSWER}) bool", lambda answer: answer.decision.allowed),
+    overload(f".reason({_ANSWER}) string", lambda answer: answer.decision.reason),
+    # Upstream's errors are those of an authorizer that calls a webhook. Ours all decide from what is stored.
+    overload(f".errored({_ANSWER}) bool", lambda _: False),
+    overload(f".error({_ANSWER}) string", lambda _: ""),
+]
+# None of our authorizers looks at selectors: the narrower question has the answer of the wider one.
+_SELECTOR = by_size(lambda _, size: LIST_COST + scan(size) + math.ceil(size / 2) * (LIST_COST + OBJECT_COST))
+SELECTORS = [
+    overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR) for name in ("fieldSelector", "labelSelector")
+]

@@ -1,0 +1,89 @@
+"""Pure: one form of a function: its signature, what it does, and what it costs in cel-go's units."""
+
+import math
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from kubette.kube_apiserver.extensions.cel import types
+from kubette.kube_apiserver.extensions.cel.types import Type
+from kubette.kube_apiserver.extensions.cel.values import UINT_MAX, CostExceeded, EvaluationError, size_of
+
+UNKNOWN = UINT_MAX  # a size or a cost without a bound
+LIST_COST, MAP_COST, OBJECT_COST = 10, 30, 40  # of making one
+_RESULT_SIZE_MAX = 10_000_000
+
+
+class Operand(NamedTuple):
+    """What is known of an argument before the run."""
+
+    type: Type
+    size: int
+    item_size: int
+    literal: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Price:
+    actual: Callable[..., int]  # of the arguments
+    worst: Callable[..., int]  # of their Operands
+    result_size: Callable[..., int] | None = None  # of their Operands
+
+
+@dataclass(frozen=True, slots=True)
+class Overload:
+    function: str
+    is_member: bool
+    params: tuple[Type, ...]
+    result: Type
+    run: Callable[..., Any]
+    price: Price | None  # None is one unit
+
+
+def overload(signature: str, run: Callable[..., Any], price: Price | None = None) -> Overload:
+    """`size(list(A)) int`; after a dot, `.size(list(A)) int`, the first argument is the receiver."""
+    parts = re.fullmatch(r"(\.?)([^(]+)\((.*)\) (.+)", signature)
+    assert parts, signature
+    return Overload(parts[2], bool(parts[1]), types.read(parts[3]), types.read(parts[4])[0], run, price)
+
+
+def scan(size: int, times: int = 1) -> int:
+    """Reading a text. The rounding of floats is part of the price."""
+    return math.ceil(size * times * 0.1)
+
+
+def by_size(cost: Callable[..., int], result_size: Callable[..., int] | None = None) -> Price:
+    """A price that depends on the sizes of the arguments alone."""
+    return Price(lambda *args: cost(*map(size_of, args)), lambda *operands: cost(*(one.size for one in operands)), result_size)
+
+
+SCAN = by_size(lambda size, *_: scan(size))
+COPY = by_size(lambda size, *_: scan(size), lambda text, *_: text.size)
+
+
+def reserve(size: int) -> None:
+    """Before a result is made whose price does not grow with it: a few units could fill the memory."""
+    if size > _RESULT_SIZE_MAX:
+        raise CostExceeded
+
+
+def succeeds(parse: Callable[..., Any]) -> Callable[..., bool]:
+    """`isIP` of `ip`."""
+
+    def run(*args: Any) -> bool:
+        try:
+            parse(*args)
+        except EvaluationError:
+            return False
+        return True
+
+    return run
+
+
+def comparisons(type_name: str) -> list[Overload]:
+    return [
+        overload(f".isGreaterThan({type_name}, {type_name}) bool", lambda one, other: one > other),
+        overload(f".isLessThan({type_name}, {type_name}) bool", lambda one, other: one < other),
+        overload(f".compareTo({type_name}, {type_name}) int", lambda one, other: (one > other) - (one < other)),
+    ]

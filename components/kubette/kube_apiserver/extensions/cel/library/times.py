@@ -1,0 +1,111 @@
+"""Pure: timestamps and durations, exact to the nanosecond."""
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta, timezone, tzinfo
+from decimal import Decimal
+from typing import ClassVar
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+from kubette.kube_apiserver.extensions.cel.library.overload import Overload, overload
+from kubette.kube_apiserver.extensions.cel.library.standard import unconvertible
+from kubette.kube_apiserver.extensions.cel.values import INT_MAX, INT_MIN, Duration, EvaluationError, checked_int
+
+SECOND = 10**9
+UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
+_TERM = rf"([0-9]{{1,40}}(?:\.[0-9]*)?|\.[0-9]+)({'|'.join(UNITS)})"
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_FIRST_S, _LAST_S = -62135596800, 253402300799
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Timestamp:
+    cel_type: ClassVar[str] = "timestamp"
+    nanos: int
+    zone: tzinfo = field(default=UTC, compare=False, repr=False)  # as it was written, and is printed
+
+    def __post_init__(self) -> None:
+        if not _FIRST_S <= self.nanos // SECOND <= _LAST_S:
+            raise EvaluationError("timestamp overflow")
+
+    def __str__(self) -> str:
+        text = self.within(self.zone).isoformat(timespec="seconds")
+        return text[:19] + f".{self.nanos % SECOND:09d}".rstrip("0").rstrip(".") + text[19:].replace("+00:00", "Z")
+
+    def within(self, zone: tzinfo) -> datetime:
+        try:
+            return (_EPOCH + timedelta(microseconds=self.nanos // 1000)).astimezone(zone)
+        except OverflowError:
+            raise EvaluationError("timestamp overflow") from None
+
+
+def parse_timestamp(text: str) -> Timestamp:
+    found = re.fullmatch(r"(\d{4}-\d\d-\d\dT(?!24)\d\d:\d\d:\d\d)(?:[.,](\d+))?(Z|[+-]\d\d:\d\d)", text, re.ASCII)
+    seconds, fraction, offset = found.groups("") if found else ("", "", "")
+    try:
+        moment = datetime.fromisoformat(seconds + offset)
+    except ValueError:
+        raise unconvertible("google.protobuf.Timestamp") from None
+    return Timestamp((moment - _EPOCH) // timedelta(seconds=1) * SECOND + int(fraction[:9].ljust(9, "0")), moment.tzinfo or UTC)
+
+
+def parse_duration(text: str) -> Duration:
+    if re.fullmatch(rf"[+-]?(?:0|(?:{_TERM})+)", text):
+        nanos = sum(int(Decimal(number) * UNITS[unit]) for number, unit in re.findall(_TERM, text)) * (-1 if text[0] == "-" else 1)
+        if INT_MIN <= nanos <= INT_MAX:
+            return Duration(nanos)
+    raise unconvertible("google.protobuf.Duration")
+
+
+def duration_text(duration: Duration) -> str:
+    return f"{Decimal(repr(duration.nanos / SECOND)).normalize():f}s"
+
+
+def _zone(name: str) -> tzinfo:
+    try:
+        if offset := re.fullmatch(r"([+-]?)([0-9]{1,2}):([0-9]{1,2})", name):
+            return timezone(timedelta(hours=int(offset[2]), minutes=int(offset[3])) * (-1 if offset[1] == "-" else 1))
+        return UTC if name in ("", "UTC") else ZoneInfo(name)
+    except (ValueError, OSError, ZoneInfoNotFoundError):
+        raise EvaluationError(f"unknown time zone {name}") from None
+
+
+_PARTS: dict[str, Callable[[datetime], int]] = {
+    "getFullYear": lambda moment: moment.year,
+    "getMonth": lambda moment: moment.month - 1,
+    "getDayOfYear": lambda moment: moment.timetuple().tm_yday - 1,
+    "getDayOfMonth": lambda moment: moment.day - 1,
+    "getDate": lambda moment: moment.day,
+    "getDayOfWeek": lambda moment: moment.isoweekday() % 7,
+    "getHours": lambda moment: moment.hour,
+    "getMinutes": lambda moment: moment.minute,
+    "getSeconds": lambda moment: moment.second,
+    "getMilliseconds": lambda moment: moment.microsecond // 1000,
+}
+
+
+def _parts() -> Iterator[Overload]:
+    for name, part in _PARTS.items():
+        yield overload(f".{name}(timestamp) int", lambda moment, part=part: part(moment.within(UTC)))
+        yield overload(f".{name}(timestamp, string) int", lambda moment, zone, part=part: part(moment.within(_zone(zone))))
+    for name, unit in (("getHours", "h"), ("getMinutes", "m"), ("getSeconds", "s"), ("getMilliseconds", "ms")):
+        yield overload(f".{name}(duration) int", lambda span, unit=unit: int(Decimal(span.nanos) / UNITS[unit]))
+
+
+OVERLOADS = [
+    overload("timestamp(string) timestamp", parse_timestamp),
+    overload("timestamp(int) timestamp", lambda seconds: Timestamp(seconds * SECOND)),
+    overload("duration(string) duration", parse_duration),
+    overload("int(timestamp) int", lambda moment: moment.nanos // SECOND),
+    overload("int(duration) int", lambda span: span.nanos),
+    overload("string(timestamp) string", str),
+    overload("string(duration) string", duration_text),
+    overload("_+_(duration, duration) duration", lambda one, other: Duration(checked_int(one.nanos + other.nanos))),
+    overload("_+_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos + span.nanos, moment.zone)),
+    overload("_+_(duration, timestamp) timestamp", lambda span, moment: Timestamp(moment.nanos + span.nanos, moment.zone)),
+    overload("_-_(duration, duration) duration", lambda one, other: Duration(checked_int(one.nanos - other.nanos))),
+    overload("_-_(timestamp, timestamp) duration", lambda one, other: Duration(checked_int(one.nanos - other.nanos))),
+    overload("_-_(timestamp, duration) timestamp", lambda moment, span: Timestamp(moment.nanos - span.nanos, moment.zone)),
+    *_parts(),
+]

@@ -1,0 +1,53 @@
+"""Pure: the matchConditions of webhooks and policies: whether they are well made, and whether a request meets them."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any
+
+from kubette.api.releases import NEWEST_MINOR
+from kubette.apimachinery import names
+from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
+from kubette.kube_apiserver.extensions.cel.admission import Compiler, Expression, Inputs, OutOfBudget, evaluate
+from kubette.kube_apiserver.extensions.cel.types import BOOL, DYN
+
+_COUNT_MAX = 64
+_BUDGET = 2_500_000
+
+
+class ConditionError(Exception):
+    """No condition is false, and not all are true: the failure policy decides."""
+
+
+def check_match_conditions(
+    conditions: Sequence[Mapping[str, Any]], path: str, has_params: bool = False, stored: Collection[str] = (), minor: int = NEWEST_MINOR
+) -> list[FieldError]:
+    """`stored` are the expressions of the object that is updated."""
+    compiler = Compiler(DYN if has_params else None, minor=minor, stored=stored)
+    errors = [too_many(path, len(conditions), _COUNT_MAX)] if len(conditions) > _COUNT_MAX else []
+    seen = set()
+    for index, condition in enumerate(conditions):
+        at, name, text = f"{path}[{index}]", condition.get("name"), (condition.get("expression") or "").strip()
+        errors += compiler.compile(text, BOOL).errors(f"{at}.expression") if text else [required(f"{at}.expression")]
+        errors += [invalid(f"{at}.name", name, problem) for problem in names.qualified_name(name)] if name else [required(f"{at}.name")]
+        if name and name in seen:
+            errors.append(duplicate(f"{at}.name", name))
+        seen.add(name)
+    return errors
+
+
+@lru_cache(maxsize=1024)
+def _compiled(text: str) -> Expression:
+    return Compiler(DYN).compile(text, BOOL)
+
+
+async def matches(conditions: Iterable[Mapping[str, Any]], inputs: Inputs) -> bool:
+    """Raises ConditionError."""
+    try:
+        results, _ = await evaluate([_compiled(one["expression"]) for one in conditions], inputs, {}, _BUDGET)
+    except OutOfBudget as error:
+        raise ConditionError(str(error)) from None
+    if any(result.value is False for result in results):
+        return False
+    if errors := list(dict.fromkeys(result.error for result in results if result.error)):
+        raise ConditionError(f"[{', '.join(errors)}]" if errors[1:] else errors[0])
+    return True

@@ -1,0 +1,54 @@
+"""Pure: an expression that is ready to run."""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from kubette.kube_apiserver.extensions.cel import checker, evaluation, literals
+from kubette.kube_apiserver.extensions.cel.syntax import CompileError
+from kubette.kube_apiserver.extensions.cel.values import CostExceeded, EvaluationError
+
+BUDGET = 10_000_000  # of all rules for one object, or of one policy for one binding and parameter
+OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
+_MESSAGE_BYTES_MAX = 5 * 1024
+
+
+class Unusable(Exception):
+    """An expression cannot be run; the text is the detail of a field's error."""
+
+
+class Outcome(NamedTuple):
+    value: Any
+    error: Exception | None
+    cost: int
+
+
+class Program:
+    def __init__(self, text: str, environment: checker.Environment) -> None:
+        """Raises Unusable."""
+        try:
+            self.checked = checker.check(text, environment)
+            if issues := list(literals.issues(self.checked, self.checked.tree)):
+                raise CompileError(text, issues)
+            self._step = evaluation.build(self.checked)
+        except CompileError as error:
+            raise Unusable(f"compilation failed: {error}") from error
+        except EvaluationError as error:
+            raise Unusable(f"program instantiation failed: {error}") from error
+        self.type = self.checked.type
+        self.variables = frozenset(self.checked.variables.values())
+
+    def run(self, variables: Mapping[str, Any]) -> Outcome:
+        frame = evaluation.Frame(dict(variables), self._step.cost)
+        try:
+            value = self._step.run(frame)
+            if frame.cost > evaluation.COST_MAX:
+                raise CostExceeded
+        except (EvaluationError, CostExceeded) as error:
+            return Outcome(None, error, frame.cost)
+        return Outcome(value, None, frame.cost)
+
+
+def as_message(value: Any) -> str:
+    """What a messageExpression has given, if it is one line of bearable length."""
+    text = value.strip() if isinstance(value, str) else ""
+    return "" if "\n" in text or len(text.encode()) > _MESSAGE_BYTES_MAX else text

@@ -1,0 +1,180 @@
+"""Pure: what an OpenAPI schema means to an expression: the type of a value, how large it can be, and the value as the expression sees it."""
+
+import base64
+import re
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any
+
+from kubette.kube_apiserver.extensions.cel import types
+from kubette.kube_apiserver.extensions.cel.library import times
+from kubette.kube_apiserver.extensions.cel.types import Type
+from kubette.kube_apiserver.extensions.cel.values import Duration, EvaluationError, UnorderedList
+
+Schema = Mapping[str, Any]
+Reader = Callable[[Any], Any]
+
+REQUEST_BYTES_MAX = 3 * 1024 * 1024
+_CONTENT_BYTES_MAX = REQUEST_BYTES_MAX - 2  # within quotes or brackets
+_RESERVED = re.compile(
+    "__(true|false|null|in|as|break|const|continue|else|for|function|if|import|let|loop|package|namespace|return|var|void|while)__"
+)
+_ESCAPES = {"__underscores__": "__", "__dot__": ".", "__dash__": "-", "__slash__": "/"}
+_SCALARS = {"boolean": types.BOOL, "integer": types.INT, "number": types.DOUBLE}
+# format → type, and the fewest and most bytes in JSON
+_TIMES = {"duration": ("duration", 3, 32), "date": ("timestamp", 12, 12), "date-time": ("timestamp", 21, 32)}
+_TEXT = {"type": "string"}
+
+
+def values_schema(schema: Schema) -> Schema | None:
+    """Of a map."""
+    found = schema.get("additionalProperties")
+    return found if isinstance(found, Mapping) else None
+
+
+def items_schema(schema: Schema) -> Schema | None:
+    found = schema.get("items")
+    return found if isinstance(found, Mapping) else None
+
+
+def list_keys(schema: Schema) -> list[str]:
+    return list(schema.get("x-kubernetes-list-map-keys") or ()) if schema.get("x-kubernetes-list-type") == "map" else []
+
+
+def properties(schema: Schema, is_resource: bool = False) -> Mapping[str, Schema]:
+    """Of a resource an expression always knows what it is and what it is called."""
+    declared: Mapping[str, Schema] = schema.get("properties") or {}
+    if not is_resource and not schema.get("x-kubernetes-embedded-resource"):
+        return declared
+    if declared.keys() >= {"apiVersion", "kind", "metadata"} and properties(declared["metadata"]).keys() >= {"name", "generateName"}:
+        return declared
+    return {**declared, "apiVersion": _TEXT, "kind": _TEXT, "metadata": {"type": "object", "properties": {"name": _TEXT, "generateName": _TEXT}}}
+
+
+def unescaped(name: str) -> str:
+    if word := _RESERVED.fullmatch(name):
+        return word[1]
+    return re.sub("|".join(_ESCAPES), lambda found: _ESCAPES[found[0]], name)
+
+
+def bytes_min(schema: Schema) -> int:
+    """Of the shortest value in JSON: it says how many fit into a request."""
+    match schema.get("type"):
+        case "boolean":
+            return 4
+        case "string":
+            return _TIMES[schema["format"]][1] if schema.get("format") in _TIMES else 2
+        case "array" | "object":
+            required = schema.get("required") or ()
+            needed = [(name, one) for name, one in properties(schema).items() if name in required and one.get("default") is None]
+            return 2 + sum(len(name) + 4 + bytes_min(one) for name, one in needed if type_of(one, "object"))
+    return 1
+
+
+def _limit(schema: Schema, keyword: str, otherwise: int, factor: int = 1) -> int:
+    return otherwise if schema.get(keyword) is None else max(int(schema[keyword]), 0) * factor
+
+
+def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None:
+    """None for a value that may be anything: expressions do not see it. The fields of an object are looked at when they are named."""
+    if schema.get("x-kubernetes-int-or-string"):
+        return Type("dyn", size_max=_limit(schema, "maxLength", _CONTENT_BYTES_MAX, 4))
+    match schema.get("type"):
+        case "string":
+            return _text_type(schema)
+        case "array":
+            items = items_schema(schema) or {}
+            item = type_of(items, f"{name}.@idx")
+            return item and types.list_of(item, _limit(schema, "maxItems", _CONTENT_BYTES_MAX // (bytes_min(items) + 1)))
+        case "object" if (values := values_schema(schema)) is not None:
+            value = type_of(values, f"{name}.@elem")
+            return value and types.map_of(types.STRING, value, _limit(schema, "maxProperties", _CONTENT_BYTES_MAX // (bytes_min(values) + 6)))
+        case "object":
+
+            @cache
+            def find_field(field: str) -> tuple[str, Type] | None:
+                key = unescaped(field)
+                found = type_of(properties(schema, is_resource).get(key, {}), f"{name}.{field}")
+                return (key, found) if found else None
+
+            return Type(name, find_field=find_field)
+    return _SCALARS.get(schema.get("type", ""))
+
+
+def _text_type(schema: Schema) -> Type:
+    if schema.get("format") == "byte":
+        return Type("bytes", size_max=_limit(schema, "maxLength", _CONTENT_BYTES_MAX))
+    if schema.get("format") in _TIMES:
+        name, _, size_max = _TIMES[schema["format"]]
+        return Type(name, size_max=size_max)
+    longest = max((len(one.encode()) if isinstance(one, str) else 0 for one in schema.get("enum") or ()), default=_CONTENT_BYTES_MAX)
+    return Type("string", size_max=_limit(schema, "maxLength", longest, 4))  # a letter has up to four bytes
+
+
+_HOUR = times.UNITS["h"]
+_SHORT_UNITS = {**times.UNITS, "hr": _HOUR, "d": 24 * _HOUR, "w": 168 * _HOUR, "wk": 168 * _HOUR}
+_LONG_UNITS = {"nano": "ns", "micro": "us", "milli": "ms", "sec": "s", "min": "m", "hour": "h", "day": "d", "week": "w"}
+
+
+def _duration(text: str) -> Duration:
+    """Schemas allow more than Go does: `3 days`."""
+    try:
+        return times.parse_duration(text)
+    except EvaluationError:
+        terms = re.findall(r"([0-9]{1,19})\s*([a-zµ]+)", text.lower())
+        shortened = [(count, next((short for long, short in _LONG_UNITS.items() if unit.startswith(long)), unit)) for count, unit in terms]
+        if not (nanos := [int(count) * _SHORT_UNITS[unit] for count, unit in shortened if unit in _SHORT_UNITS]):
+            raise
+        return Duration(sum(nanos))
+
+
+_FORMATS: dict[str, Reader] = {
+    "byte": base64.urlsafe_b64decode,
+    "duration": _duration,
+    "date": lambda text: times.parse_timestamp(f"{text}T00:00:00Z"),
+    "date-time": lambda text: times.parse_timestamp(text.upper()),
+}
+
+
+def _only(kind: type, read: Reader) -> Reader:
+    """What does not keep to the schema, as an old object may not, stays as it is: it fails the rule that computes with it, and no other."""
+
+    def run(value: Any) -> Any:
+        try:
+            return read(value) if type(value) is kind else value
+        except (EvaluationError, ValueError):
+            return value
+
+    return run
+
+
+def reader(schema: Schema) -> Reader | None:
+    """From JSON to what the expression sees; None where that is the same, as it is for most."""
+    match schema.get("type"):
+        case "number":
+            return _only(int, float)
+        case "string" if schema.get("format") in _FORMATS:
+            return _only(str, _FORMATS[schema["format"]])
+        case "array":
+            return _list_reader(schema)
+        case "object":
+            return _object_reader(schema)
+    return None
+
+
+def _list_reader(schema: Schema) -> Reader | None:
+    read, keys = reader(items_schema(schema) or {}), list_keys(schema)
+    if schema.get("x-kubernetes-list-type") in ("set", "map"):
+        return _only(list, lambda items: UnorderedList(list(map(read, items)) if read else items, keys))
+    return _only(list, lambda items: list(map(read, items))) if read else None
+
+
+def _object_reader(schema: Schema) -> Reader | None:
+    if read := reader(values_schema(schema) or {}):
+        return _only(dict, lambda entries: {key: read(value) for key, value in entries.items()})
+    readers = {name: found for name, one in properties(schema).items() if (found := reader(one))}
+    if not readers and not any(one.get("nullable") for one in properties(schema).values()):
+        return None
+    return _only(
+        dict, lambda fields: {name: readers[name](value) if name in readers else value for name, value in fields.items() if value is not None}
+    )
