@@ -24,9 +24,10 @@ from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
+from kubette.kube_apiserver.catalogue import built_in
+from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.core import Core
-from kubette.kube_apiserver.discovery import Discovery
 from kubette.kube_apiserver.encryption import metrics as encryption_metrics
 from kubette.kube_apiserver.encryption.at_rest import AtRest
 from kubette.kube_apiserver.encryption.configuration import GroupResource
@@ -36,8 +37,6 @@ from kubette.kube_apiserver.healthz import Check, Health
 from kubette.kube_apiserver.lister import CacheLister
 from kubette.kube_apiserver.node_proxy import Dialer
 from kubette.kube_apiserver.non_resources import NonResources
-from kubette.kube_apiserver.openapi import OpenAPI
-from kubette.kube_apiserver.resources import Resources
 from kubette.kube_apiserver.server import Server
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
@@ -80,23 +79,21 @@ class App:
         leases = Leases(self.client, self.clock)
         self.feed.when_reset(leases.forget)
         _, minor = version.major_minor()
-        served = [kind for kind in kinds.KINDS if kind.api_version not in cfg.disabled_group_versions]
-        table = kinds.KindTable(minor, served)
-        release = f"v1.{minor}"
+        schemas = Schemas.load(f"v1.{minor}")
 
         def store_of(kind: kinds.Kind) -> Store:
             resource, at_rest = GroupResource(kind.group, kind.resource), self.at_rest
             sealed = SealedValues(self.client, at_rest, resource) if at_rest is not None and at_rest.concerns(resource) else None
             return Store(kind, options.etcd_prefix, self.client, self.feed, leases, self.clock, options.default_watch_cache_size, sealed)
 
-        resources = Resources(table, Schemas.load(release), store_of, cfg.disabled_group_versions)
-        lister = CacheLister()
-        lister.bind(resources)
+        definitions = built_in.definitions(kinds.KindTable(minor), schemas, store_of, cfg.disabled_group_versions)
+        catalogue = Catalogue(minor, schemas, f"{cfg.advertise_address}:{options.secure_port}", definitions)
+        lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry))
         chain = plugins.build(lister, lister, self.identity.authorizer, self.identity.rbac, options, features, int(minor), registry)
         self.core = Core(
             cfg,
-            resources,
+            catalogue,
             chain,
             self.identity.authorizer,
             self.feed,
@@ -124,9 +121,8 @@ class App:
         encryption = self._encryption_checks()
         checks = {"ping": _healthy, "log": _healthy, "etcd": self._check_etcd, **encryption, **self.post_start.checks()}
         health = Health(checks, self._readiness(), not_of_life=encryption)
-        discovery = Discovery(table, f"{cfg.advertise_address}:{options.secure_port}")
         pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
-        others = NonResources(self.core, discovery, OpenAPI(table, release), health, pages, aggregation.Aggregator(lister, options))
+        others = NonResources(self.core, health, pages, aggregation.Aggregator(lister, options))
         self.server = Server(self.core, self.identity.authenticator, subresources.build(), others)
 
     def _at_rest(self, registry: metrics.Registry) -> AtRest:

@@ -1,4 +1,4 @@
-"""What the handlers share: the resources, the admission chain, the authorizer, the clock. Built in `app.py`, read everywhere."""
+"""What the handlers share: the catalogue, the admission chain, the authorizer, the clock. Built in `app.py`, read everywhere."""
 
 import asyncio
 import random
@@ -16,13 +16,15 @@ from kubette.kube_apiserver.admission.interfaces import Chain, Lister
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, Trail
 from kubette.kube_apiserver.auth.interfaces import Authorizer, UserInfo
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.catalogue.live import Catalogue
+from kubette.kube_apiserver.catalogue.snapshot import Snapshot
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.filters.negotiation import PLAIN, Form
 from kubette.kube_apiserver.identity import Identity
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.kube_apiserver.node_proxy import Dialer
 from kubette.kube_apiserver.request_info import RequestInfo
-from kubette.kube_apiserver.resources import Resource, Resources
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock
 
@@ -32,7 +34,7 @@ class Core:
     """One API server."""
 
     config: Config
-    resources: Resources
+    catalogue: Catalogue
     chain: Chain
     authorizer: Authorizer
     feed: Feed
@@ -56,6 +58,11 @@ class Core:
             self._protobuf = Decoder.load()
         return self._protobuf
 
+    @property
+    def resources(self) -> Snapshot:
+        """What is served now; it may be another after any await."""
+        return self.catalogue.current
+
     def now(self) -> str:
         """RFC 3339, to the second."""
         return timestamps.format_time(self.clock.wall())
@@ -72,7 +79,7 @@ class Call:
     request: web.BaseRequest
     info: RequestInfo
     user: UserInfo
-    resource: Resource
+    resource: Definition
     audit_id: str
     query: Mapping[str, str]
     form: Form = PLAIN

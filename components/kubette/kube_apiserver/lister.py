@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.resources import Resources
+from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.store import Store
 
@@ -15,17 +15,12 @@ class CacheLister:
     """`admission.interfaces.Lister`. What is not found is looked for once more behind a consistent read: a write through another server,
     or one whose event is still on its way, must not look like an absence."""
 
-    def __init__(self) -> None:
-        self._resources: Resources | None = None
+    def __init__(self, catalogue: Catalogue) -> None:
+        self._catalogue = catalogue
         self._lists: dict[tuple[str, str, str], tuple[tuple[int, int], list[Object]]] = {}
 
-    def bind(self, resources: Resources) -> None:
-        """The plugins are built before the resources; this joins them."""
-        self._resources = resources
-
     async def _store(self, group: str, resource: str) -> Store | None:
-        assert self._resources is not None, "lister used before bind"
-        found = self._resources.by_group(group, resource)
+        found = self._catalogue.current.by_group(group, resource)
         if found is None or found.store is None:
             return None
         if not found.store.cacher.ready:

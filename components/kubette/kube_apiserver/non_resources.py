@@ -12,11 +12,9 @@ from kubette.component_base import version
 from kubette.kube_apiserver import remote_groups
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.core import Core
-from kubette.kube_apiserver.discovery import Discovery
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Health
-from kubette.kube_apiserver.openapi import OpenAPI
 from kubette.kube_apiserver.remote_groups import RemoteGroup
 from kubette.kube_apiserver.request_info import RequestInfo
 
@@ -36,10 +34,8 @@ class Delegate(Protocol):
 class NonResources:
     """`pages` are further exact paths (`/openid/v1/jwks`)."""
 
-    def __init__(
-        self, core: Core, discovery: Discovery, openapi: OpenAPI, health: Health, pages: Mapping[str, Page], delegate: Delegate | None
-    ) -> None:
-        self._core, self._discovery, self._openapi, self._health = core, discovery, openapi, health
+    def __init__(self, core: Core, health: Health, pages: Mapping[str, Page], delegate: Delegate | None) -> None:
+        self._core, self._health = core, health
         self._pages = pages
         self._delegate = delegate
 
@@ -73,12 +69,11 @@ class NonResources:
 
     def paths(self) -> list[str]:
         """What `/` lists."""
-        table = self._core.resources.table
         out = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/apis/"]
-        for group in table.groups():
+        for group, versions in self._core.resources.discovery.groups.items():
             if group:
                 out.append(f"/apis/{group}")
-                out += [f"/apis/{group}/{one}" for one in table.versions(group)]
+                out += [f"/apis/{group}/{one}" for one in versions]
         out += ["/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
         return sorted(out)
 
@@ -90,12 +85,12 @@ class NonResources:
         _, *parts = info.path.strip("/").split("/")
         if not parts:
             # Not in the aggregated form, which would have to hold what those servers say: clients then ask for each group-version.
-            own = self._discovery.document("/apis")
+            own = self._core.resources.discovery.document("/apis")
             assert own is not None
             listed = orjson.loads(own.body)
             return answer.of({**listed, "groups": remote_groups.merged(listed["groups"], remote)})
         entry = next((group.entry for group in remote if group.entry["name"] == parts[0]), None)
-        if entry is None or self._discovery.document(f"/apis/{parts[0]}") is not None:
+        if entry is None or self._core.resources.discovery.document(f"/apis/{parts[0]}") is not None:
             return None
         if len(parts) == 1:
             return answer.of({"kind": "APIGroup", "apiVersion": "v1", **entry})
@@ -103,7 +98,7 @@ class NonResources:
         return await self._delegate.proxy(request, replace(info, group=parts[0], version=parts[1]), user)
 
     def _discover(self, request: web.BaseRequest, path: str) -> Answer:
-        found = self._discovery.document(path, request.headers.get("Accept", ""))
+        found = self._core.resources.discovery.document(path, request.headers.get("Accept", ""))
         if found is None:
             raise status.path_not_found()
         headers = {"Vary": "Accept"}
@@ -116,11 +111,11 @@ class NonResources:
     def _open_api(self, request: web.BaseRequest, path: str) -> Answer:
         parts = path.strip("/").split("/")
         if parts[1:] == ["v2"]:
-            found = self._openapi.v2(request.headers.get("Accept", ""))
+            found = self._core.resources.openapi.v2(request.headers.get("Accept", ""))
         elif parts[1:] == ["v3"]:
-            found = self._openapi.index()
+            found = self._core.resources.openapi.index()
         elif parts[1:2] == ["v3"]:
-            document = self._openapi.v3("/".join(parts[2:]))
+            document = self._core.resources.openapi.v3("/".join(parts[2:]))
             if document is None:
                 raise status.path_not_found()
             found = document

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from aiohttp import web
 
 from kubette.component_base.metrics import Histogram, Registry, Table
+from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.request_info import RequestInfo
-from kubette.kube_apiserver.resources import Resources
 
 _BUCKETS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
 _SLI_BUCKETS = _BUCKETS[2:]
@@ -46,8 +46,8 @@ def certificate_lifetimes(registry: Registry) -> Histogram:
 class RequestMetrics:
     """One for the server; `observe` is told of each request that has been answered."""
 
-    def __init__(self, registry: Registry, resources: Resources) -> None:
-        self._resources = resources
+    def __init__(self, registry: Registry, catalogue: Catalogue) -> None:
+        self._catalogue = catalogue
         self._total = registry.counter(
             "apiserver_request_total",
             "[STABLE] Counter of apiserver requests broken out for each verb, resource and code.",
@@ -103,7 +103,7 @@ class RequestMetrics:
         verb = info.verb.upper() if info.is_resource else request.method
         verb = _VERBS.get(verb, verb)
         scope = "" if not info.is_resource else "resource" if info.name else "namespace" if info.namespace else "cluster"
-        is_known = self._resources.find(info.group, info.version, info.resource) is not None
+        is_known = self._catalogue.current.find(info.group, info.version, info.resource) is not None
         resource, subresource = (info.resource, info.subresource) if is_known else ("", "")
         what = (info.group, info.version, resource, subresource, scope, "apiserver")
         self._total.inc(verb, "All" if request.query.get("dryRun") else "", *what, str(code))
@@ -114,11 +114,11 @@ class RequestMetrics:
                 histogram.observe(seconds, verb, *what)
 
     def _objects(self) -> Iterator[tuple[str, str, float]]:
-        for store in self._resources.stores():
+        for store in self._catalogue.current.stores():
             yield store.kind.group, store.kind.resource, float(len(store.cacher.items))
 
     def _unavailable(self) -> Mapping[tuple[str, ...], float]:
-        found = self._resources.by_group("apiregistration.k8s.io", "apiservices")
+        found = self._catalogue.current.by_group("apiregistration.k8s.io", "apiservices")
         if found is None or found.store is None:
             return {}
         states: dict[tuple[str, ...], float] = {}

@@ -14,9 +14,10 @@ from kubette.apimachinery import status
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import flags, logs
 from kubette.etcd_client import EtcdError
-from kubette.kube_apiserver import deprecation, request_info
+from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authenticator, AuthzAttributes, UserInfo
+from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
@@ -24,7 +25,6 @@ from kubette.kube_apiserver.filters.in_flight import InFlight
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
-from kubette.kube_apiserver.resources import Resource
 from kubette.kube_apiserver.storage import store
 from kubette.kube_apiserver.verbs import create, delete, deletecollection, get, patch, update, watch
 from kubette.kube_apiserver.verbs import list as list_verb
@@ -61,7 +61,7 @@ class Server:
         self._deadline_s = options.request_timeout
         self._long_running = 0
         metrics = core.metrics
-        self._metrics = RequestMetrics(metrics, core.resources)
+        self._metrics = RequestMetrics(metrics, core.catalogue)
         metrics.function("apiserver_longrunning_requests", "[STABLE] Requests that are long-running.", lambda: self._long_running)
         self._current = metrics.gauge(
             "apiserver_current_inflight_requests", "[STABLE] Maximal number of currently used inflight request limit.", ("request_kind",)
@@ -176,15 +176,14 @@ class Server:
         if resource is None:
             return await self._others.unknown_resource(request, info, user)
         handler = self._handler(info, resource)
-        deprecated = deprecation.warning(resource.kind, resource.minor)
-        if deprecated:
-            warnings.append(deprecated)
+        if resource.deprecation:
+            warnings.append(resource.deprecation)
         transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
         form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom)
         call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
         return await handler(call)
 
-    def _handler(self, info: RequestInfo, resource: Resource) -> Handler:
+    def _handler(self, info: RequestInfo, resource: Definition) -> Handler:
         """Raises NotFound or MethodNotAllowed."""
         kind = resource.kind
         if info.subresource:

@@ -1,6 +1,6 @@
 """The document of /openapi/v2 as protocol buffers, read back field by field."""
 
-from kubette.kube_apiserver import openapi_protobuf
+from kubette.kube_apiserver.catalogue import openapi_protobuf
 
 
 def fields(data: bytes) -> list[tuple[int, bytes | int]]:

@@ -74,7 +74,7 @@ def decode(value: bytes) -> Object:
 class Record:
     """`key` is relative to the resource's prefix."""
 
-    __slots__ = ("_fields", "_labels", "_shared", "_views", "data", "key", "revision")
+    __slots__ = ("_fields", "_labels", "_shared", "_views", "data", "key", "revision", "versions")
 
     def __init__(self, key: str, revision: int, data: bytes) -> None:
         self.key = key
@@ -84,6 +84,8 @@ class Record:
         self._labels: dict[str, str] | None = None
         self._fields: dict[str, str] | None = None
         self._views: dict[Any, bytes] | None = None
+        # Of a custom resource: by apiVersion, the generation of a definition and the record that it made of this one.
+        self.versions: dict[str, tuple[int, Record]] | None = None
 
     @property
     def namespace(self) -> str:

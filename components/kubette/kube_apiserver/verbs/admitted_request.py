@@ -6,8 +6,8 @@ from typing import Any
 from kubette.apimachinery import gvk, status, validation
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.kube_apiserver.admission.interfaces import Operation, Version
+from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.resources import Resource
 
 Object = dict[str, Any]
 
@@ -33,16 +33,16 @@ class AdmittedRequest:
     def equivalents(self) -> list[Version]:
         return [self._version_of(one) for one in self._resources() if one is not self.call.resource]
 
-    def _resources(self) -> list[Resource]:
+    def _resources(self) -> list[Definition]:
         own = self.call.resource
         return [one for one in self.call.core.resources if one.store is own.store] if own.store is not None else [own]
 
-    def _version_of(self, resource: Resource) -> Version:
+    def _version_of(self, resource: Definition) -> Version:
         kind = resource.kind
         path = GroupVersionResource(kind.group, kind.version, self.call.info.resource)
         return Version(path, self.body_kind or GroupVersionKind(kind.group, kind.version, kind.kind))
 
-    def _resource_of(self, version: Version) -> Resource:
+    def _resource_of(self, version: Version) -> Definition:
         return self.call.resource if version == self.asked else next(one for one in self._resources() if self._version_of(one) == version)
 
     def options(self) -> Object | None:
@@ -55,7 +55,7 @@ class AdmittedRequest:
         return head | {name: [value] if name == "dryRun" else value for name, value in given.items()}
 
     async def shown(self, obj: Object | None, version: Version) -> Object | None:
-        return obj if obj is None or self.body_kind is not None else self._resource_of(version).to_served(obj)
+        return obj if obj is None or self.body_kind is not None else await self.call.resource.convert(obj, self._resource_of(version).kind)
 
     async def taken(self, changed: Object, version: Version) -> Object:
         resource, kind = self._resource_of(version), version.kind
@@ -67,7 +67,7 @@ class AdmittedRequest:
         except validation.DecodeError as error:
             raise status.internal(str(error)) from None
         if self.body_kind is None:
-            changed = resource.to_stored(changed)
+            changed = await resource.convert(changed, self.call.resource.stored)
             resource.strategy.default(changed)
         return changed
 

@@ -13,7 +13,7 @@ async def handle(call: Call) -> Answer:
     assert store is not None
     given = call.query.get("resourceVersion", "")
     if not given:
-        return render.one(call, await store.get(info.namespace, info.name))
+        return render.one(call, await call.resource.read_one(await store.get(info.namespace, info.name)))
     # Any version at least this new will do: the cache may answer without asking etcd.
     revision = options.resource_version(given)
     await store.wait_ready()
@@ -24,4 +24,4 @@ async def handle(call: Call) -> Answer:
     found = store.cacher.items.get(keys.relative_key(store.kind, info.namespace, info.name))
     if found is None:
         raise status.not_found(call.resource.kind.group_resource, info.name)
-    return render.one(call, found)
+    return render.one(call, await call.resource.read_one(found))

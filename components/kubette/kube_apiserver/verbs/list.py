@@ -11,6 +11,7 @@ API concepts, "Resource versions"; upstream's cacher.GetList.
 """
 
 import bisect
+from collections.abc import Sequence
 from typing import Any
 
 from kubette.apimachinery import status
@@ -95,32 +96,31 @@ async def select(call: Call, opts: options.ListOptions) -> Page:
             raise status.too_large_resource_version(revision, call.core.feed.revision) from error
     elif opts.resource_version != "0":
         await store.consistent()
-    return _cached(store, selection, "", opts.limit if opts.resource_version != "0" else 0)
+    return await _cached(call, store, selection, "", opts.limit if opts.resource_version != "0" else 0)
 
 
-def _cached(store: Store, selection: Selection, start: str, limit: int) -> Page:
-    """A page of the cache as it is now. No await: the page is one moment's."""
-    cacher = store.cacher
-    items = cacher.items
+async def _cached(call: Call, store: Store, selection: Selection, start: str, limit: int) -> Page:
+    """A page of the cache as it is now. Records and revision are taken before the first await: the page is one moment's."""
+    items, revision = store.cacher.items, store.cacher.revision
+    names: Sequence[str]
     if selection.name is not None and (selection.namespace or not store.kind.namespaced):
-        found = items.get(keys.relative_key(store.kind, selection.namespace, selection.name))
-        return Page([found] if found is not None and selection.matches(found) else [], cacher.revision)
-    names = cacher.select(selection.namespace)
+        key = keys.relative_key(store.kind, selection.namespace, selection.name)
+        names = [key] if key in items else []
+    else:
+        names = store.cacher.select(selection.namespace)
     if start:
         names = names[bisect.bisect_left(names, start) :]
     if selection.everything:
-        if not limit or len(names) <= limit:
-            return Page([items[name] for name in names], cacher.revision)
-        page = [items[name] for name in names[:limit]]
-        return Page(page, cacher.revision, _relative(selection, page[-1]), len(names) - limit)
+        remaining = len(names) - limit if limit > 0 else 0
+        page = await call.resource.read([items[name] for name in (names[:limit] if remaining > 0 else names)])
+        return Page(page, revision, _relative(selection, page[-1]), remaining) if remaining > 0 else Page(page, revision)
     records: list[Record] = []
-    for name in names:
-        found = items[name]
+    for found in await call.resource.read([items[name] for name in names]):
         if selection.matches(found):
             if limit and len(records) == limit:
-                return Page(records, cacher.revision, _relative(selection, records[-1]))
+                return Page(records, revision, _relative(selection, records[-1]))
             records.append(found)
-    return Page(records, cacher.revision)
+    return Page(records, revision)
 
 
 def _relative(selection: Selection, last: Record) -> str:
@@ -133,7 +133,7 @@ async def _continued(call: Call, store: Store, selection: Selection, opts: optio
     start = selection.prefix + start
     if revision == INCONSISTENT:
         await store.consistent()
-        return _cached(store, selection, start, opts.limit)
+        return await _cached(call, store, selection, start, opts.limit)
     try:
         return await _exact(call, store, selection, revision, start, opts.limit)
     except ApiError as error:
@@ -151,14 +151,14 @@ async def _exact(call: Call, store: Store, selection: Selection, revision: int, 
         except TooLarge as error:
             raise status.too_large_resource_version(revision, call.core.feed.revision) from error
     if cacher.changed <= revision <= cacher.revision and cacher.ready:
-        page = _cached(store, selection, start, limit)
+        page = await _cached(call, store, selection, start, limit)
         page.revision = revision
         return page
     records: list[Record] = []
     size = limit if selection.everything else SCAN_PAGE
     while True:
         found, more, count = await store.list_at(selection.namespace, revision, start, size)
-        for position, record in enumerate(found):
+        for position, record in enumerate(await call.resource.read(found)):
             if not selection.matches(record):
                 continue
             records.append(record)

@@ -6,6 +6,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta, status
+from kubette.kube_apiserver.catalogue.definition import Codec
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.record import Record
@@ -40,23 +41,37 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
     store = call.resource.store
     assert store is not None
     namespace, name = meta.namespace(obj), meta.name(obj)
+    if call.resource.codec is not None:
+        obj = await call.resource.codec.to_storage(obj)
     if not dry_run:
         work = store.create(namespace, name, obj, ttl_of(call))
-        return await (work if call.trail is None else _measured(call, work))
+        return await call.resource.read_one(await (work if call.trail is None else _measured(call, work)))
     if await store.find(namespace, name) is not None:
         raise status.already_exists(store.kind.group_resource, name)
-    return dry_record(store, obj)
+    return await call.resource.read_one(dry_record(store, obj))
 
 
 async def update(call: Call, change: Update, dry_run: bool, create: bool = False) -> Record:
     """Apply `change` to the object the path names."""
     store, info = call.resource.store, call.info
     assert store is not None
+    if call.resource.codec is not None:
+        change = _converting(call.resource.codec, change)
     if not dry_run:
         work = store.update(info.namespace, info.name, change, ttl_of(call), create)
-        return await (work if call.trail is None else _measured(call, work))
+        return await call.resource.read_one(await (work if call.trail is None else _measured(call, work)))
     found = await store.find(info.namespace, info.name)
     if found is None and not create:
         raise status.not_found(store.kind.group_resource, info.name)
     changed = await change(found.object() if found is not None else {})
-    return dry_record(store, changed.object if isinstance(changed, Remove) else changed)
+    return await call.resource.read_one(dry_record(store, changed.object if isinstance(changed, Remove) else changed))
+
+
+def _converting(codec: Codec, change: Update) -> Update:
+    """`change`, for objects as they lie in etcd."""
+
+    async def converted(old: Object) -> Object | Remove:
+        new = await change(await codec.from_storage(old) if old else old)
+        return new if isinstance(new, Remove) else await codec.to_storage(new)
+
+    return converted

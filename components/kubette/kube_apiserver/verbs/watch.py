@@ -6,7 +6,7 @@ off: it lists again. What goes wrong once the stream has begun is an ERROR event
 """
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
 
 import orjson
@@ -137,12 +137,14 @@ class Watcher:
             events = cacher.since(position, incarnation)
             if events:
                 position += len(events)
+                if self._call.resource.codec is not None:
+                    events = await self._converted(events)
                 frames = [frame for event in events if (frame := self._frame(event)) is not None]
                 if frames:
                     await sink.send(frames)
                 continue
             now = loop.time()
-            if now >= deadline:
+            if now >= deadline or self._call.resource not in self._call.core.resources:
                 return
             if self._opts.bookmarks and now >= next_bookmark:
                 await sink.send([self._bookmark(cacher.revision)])
@@ -183,7 +185,7 @@ class Watcher:
         position, seen = cacher.end, cacher.revision
         frames: list[bytes] = []
         size = 0
-        for found in records:
+        for found in await self._call.resource.read(records):
             if not self._selection.matches(found):
                 continue
             frames.append(self._encode(watch.ADDED, found))
@@ -196,6 +198,14 @@ class Watcher:
         if frames:
             await sink.send(frames)
         return position
+
+    async def _converted(self, events: Sequence[Event]) -> list[Event]:
+        """The events of a custom resource in the version that is watched. What was before concerns selectors alone."""
+        read = self._call.resource.read
+        current = await read([event.current for event in events])
+        stored = [] if self._selection.everything else [event.previous for event in events if event.previous is not None]
+        previous: dict[Record | None, Record] = dict(zip(stored, await read(stored), strict=True))
+        return [Event(event.type, event.revision, now, previous.get(event.previous), event.at) for event, now in zip(events, current, strict=True)]
 
     def _frame(self, event: Event) -> bytes | None:
         """The event as this watcher sees it: entering or leaving the selection turns a change into an addition or deletion."""

@@ -6,7 +6,7 @@ import pytest
 
 from kubette.api.kinds import KindTable
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver import discovery, openapi
+from kubette.kube_apiserver.catalogue import discovery, openapi
 from kubette.kube_apiserver.kinds.lookup import strategy_for
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 

@@ -1,22 +1,28 @@
 """Pure: what a client asks first: /api, /apis, /apis/<group>/<version>, and all of it at once (aggregated discovery, KEP-3352).
 
-Documents are built and encoded once and carry an ETag. A change of the served kinds (custom resources) makes a new `Discovery`.
+Documents are built and encoded once and carry an ETag. Each snapshot has its own.
 """
 
 import base64
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 import orjson
 
-from kubette.api.kinds import Kind, KindTable, Subresource
+from kubette.api.kinds import GROUP_PRIORITY_MINIMUM, Kind, KindTable, Subresource, version_priority
+from kubette.apimachinery import gvk
+from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 
 Object = dict[str, Any]
 
 JSON = "application/json"
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+# Of the APIService that the server makes for a group-version of custom resources.
+CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY = 1000, 100
+_HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,10 +37,31 @@ class Document:
 class Discovery:
     """The documents of one set of kinds."""
 
-    def __init__(self, kinds: KindTable, server_address: str = "") -> None:
+    def __init__(self, kinds: KindTable, server_address: str = "", remote: Sequence[RemoteAPI] = ()) -> None:
+        self._remote = {(one.group, one.version): one for one in remote}
         self._kinds = kinds
         self._server_address = server_address
         self._documents: dict[tuple[str, bool], Document] = {}
+
+    @cached_property
+    def groups(self) -> dict[str, list[str]]:
+        """Each group with its versions, both by priority: the order in which clients search for a name."""
+        versions: dict[str, dict[str, int]] = {}
+        priorities: dict[str, int] = {}
+
+        def add(group: str, version: str, of_group: int, of_version: int) -> None:
+            priorities[group] = max(priorities.get(group, 0), of_group)
+            versions.setdefault(group, {})[version] = of_version
+
+        for kind in self._kinds.kinds:
+            if kind.is_custom:
+                add(kind.group, kind.version, CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY)
+            else:
+                # The group of the APIServices has none itself, and comes first.
+                add(kind.group, kind.version, GROUP_PRIORITY_MINIMUM.get(kind.group, _HIGHEST_PRIORITY), version_priority(kind.group, kind.version))
+        for one in self._remote.values():
+            add(one.group, one.version, one.group_priority, one.version_priority)
+        return {group: _by_priority(versions[group]) for group in sorted(versions, key=lambda group: (-priorities[group], group))}
 
     def document(self, path: str, accept: str = "") -> Document | None:
         """The answer to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if there is no such group or version."""
@@ -55,13 +82,13 @@ class Discovery:
             addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": self._server_address}]
             return {"kind": "APIVersions", "versions": list(self._kinds.versions("")), "serverAddressByClientCIDRs": addresses}
         if path == "/apis":
-            groups = [api_group(self._kinds, group) for group in self._kinds.groups() if group]
+            groups = [api_group(group, versions) for group, versions in self.groups.items() if group]
             return {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
         parts = path.split("/")[1:]
         if parts[0] == "api" and len(parts) == 2:
             return self._resources("", parts[1])
-        if parts[0] == "apis" and len(parts) == 2 and parts[1] in self._kinds.groups():
-            return {"kind": "APIGroup", "apiVersion": "v1", **api_group(self._kinds, parts[1])}
+        if parts[0] == "apis" and len(parts) == 2 and parts[1] in self.groups:
+            return {"kind": "APIGroup", "apiVersion": "v1", **api_group(parts[1], self.groups[parts[1]])}
         if parts[0] == "apis" and len(parts) == 3:
             return self._resources(parts[1], parts[2])
         return None
@@ -75,23 +102,27 @@ class Discovery:
         head = {"kind": "APIResourceList", "groupVersion": group_version, "resources": resources}
         return head if group == "" else {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": resources}
 
+    def _aggregated_version(self, group: str, version: str) -> Object:
+        remote = self._remote.get((group, version))
+        if remote is not None:
+            known = {"resources": list(remote.resources)} if remote.resources else {}
+            return {"version": version, **known, "freshness": "Current" if remote.is_current else "Stale"}
+        resources = [_aggregated_resource(kind, self._kinds.subresources(kind)) for kind in self._kinds.of_group_version(group, version)]
+        return {"version": version, "resources": resources, "freshness": "Current"}
+
     def _aggregated(self, path: str) -> Object:
-        groups = [""] if path == "/api" else [group for group in self._kinds.groups() if group]
         items = []
-        for group in groups:
-            versions = [
-                {
-                    "version": version,
-                    "resources": [
-                        _aggregated_resource(kind, self._kinds.subresources(kind)) for kind in self._kinds.of_group_version(group, version)
-                    ],
-                    "freshness": "Current",
-                }
-                for version in self._kinds.versions(group)
-            ]
+        for group, names in self.groups.items():
+            if bool(group) != (path == "/apis"):
+                continue
+            versions = [self._aggregated_version(group, version) for version in names]
             metadata: Object = {"name": group, "creationTimestamp": None} if group else {"creationTimestamp": None}
             items.append({"metadata": metadata, "versions": versions})
         return {"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items}
+
+
+def _by_priority(versions: dict[str, int]) -> list[str]:
+    return sorted(versions, key=lambda version: (versions[version], gvk.version_priority(version)), reverse=True)
 
 
 def wants_aggregated(accept: str) -> bool:
@@ -116,9 +147,9 @@ def storage_version_hash(kind: Kind) -> str:
     return base64.b64encode(digest[:8]).decode()
 
 
-def api_group(kinds: KindTable, group: str) -> Object:
+def api_group(group: str, names: Iterable[str]) -> Object:
     """One entry of /apis."""
-    versions = [{"groupVersion": f"{group}/{version}", "version": version} for version in kinds.versions(group)]
+    versions = [{"groupVersion": f"{group}/{version}", "version": version} for version in names]
     return {"name": group, "versions": versions, "preferredVersion": versions[0]}
 
 

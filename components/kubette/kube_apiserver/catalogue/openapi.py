@@ -6,15 +6,18 @@ at a time, from the definitions file: keeping that in memory would cost more tha
 
 import gzip
 import hashlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 import orjson
 
 from kubette.api.kinds import Kind, KindTable, Subresource
 from kubette.apimachinery import schema
-from kubette.kube_apiserver import enumerations, openapi_protobuf
+from kubette.apimachinery.gvk import GroupVersionKind
+from kubette.kube_apiserver.catalogue import enumerations, openapi_protobuf
+from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 
 Object = dict[str, Any]
 
@@ -25,6 +28,10 @@ V2_SCHEMAS = "#/definitions/"
 # Part of the hash in the index: to be raised when the way documents are made changes.
 _FORMAT = "2"
 
+_CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
+
+OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
+LIST_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta"
 _STATUS = "io.k8s.apimachinery.pkg.apis.meta.v1.Status"
 _PATCH = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch"
 _DELETE_OPTIONS = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
@@ -102,46 +109,62 @@ class Operation:
     named: bool = False
 
 
-class OpenAPI:
-    """The documents of one release. `load` reads the definitions."""
+@dataclass(frozen=True, slots=True)
+class Published:
+    """What a custom kind adds to the documents. `schemas` gets the release's definitions and V2_SCHEMAS or V3_SCHEMAS; `stamp` changes when they do."""
 
-    def __init__(self, kinds: KindTable, release: str, load: Callable[[str], Object] = schema.load_definitions) -> None:
+    stamp: str
+    schemas: Callable[[Object, str], Object]
+
+
+class OpenAPI:
+    """The documents of one snapshot."""
+
+    def __init__(
+        self, kinds: KindTable, release: str, custom: Mapping[GroupVersionKind, Published] | None = None, remote: Sequence[RemoteAPI] = ()
+    ) -> None:
         self._kinds = kinds
         self._release = release
-        self._load = load
-        self._documents: dict[str, Document] = {}
+        self._custom = custom or {}
+        self._remote = {_root(one.group, one.version)[1:]: one for one in remote}
+        self._documents: dict[str, Document] = {}  # those of group-versions by their hashes
 
-    def group_versions(self) -> list[str]:
-        """`api/v1`, `apis/apps/v1`, …: the keys of the index."""
-        return [_root(group, version)[1:] for group in self._kinds.groups() for version in self._kinds.versions(group)]
+    @cached_property
+    def _hashes(self) -> dict[str, str]:
+        """By `api/v1`, `apis/apps/v1`, …; of documents that need not have been built: what they are made from decides what is in them."""
+        sources = {path: [one.openapi_v3] for path, one in self._remote.items() if one.openapi_v3}
+        for kind in self._kinds.kinds:
+            stamp = self._custom[kind.gvk].stamp if kind.is_custom else ""
+            source = f"{_FORMAT} {self._release} {kind.api_version} {kind.resource} {stamp}"
+            sources.setdefault(_root(kind.group, kind.version)[1:], []).append(source.encode())
+        return {path: hashlib.sha512(b"".join(sorted(parts))).hexdigest().upper() for path, parts in sorted(sources.items())}
 
-    def content_hash(self, group_version: str) -> str:
-        """Of a document that need not have been built: release and generator decide what is in it."""
-        return hashlib.sha512(f"{_FORMAT} {self._release} {group_version}".encode()).hexdigest().upper()
+    def inherit(self, former: "OpenAPI") -> None:
+        """Keep what was built for the snapshot before and still holds."""
+        self._documents = {name: found for name, found in former._documents.items() if name in self._hashes.values()}
 
     def index(self) -> Document:
         """/openapi/v3."""
-        paths = {path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={self.content_hash(path)}"} for path in self.group_versions()}
-        return self._document("", lambda: {"paths": paths})
+        paths = {path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={digest}"} for path, digest in self._hashes.items()}
+        return self._document("", lambda: orjson.dumps({"paths": paths}))
 
     def v3(self, group_version: str) -> Document | None:
         """/openapi/v3/<group_version>; None if not served."""
-        if group_version not in self.group_versions():
+        if group_version not in self._hashes:
             return None
-        return self._document(group_version, lambda: self._build_v3(group_version))
+        remote = self._remote.get(group_version)
+        return self._document(self._hashes[group_version], lambda: remote.openapi_v3 if remote else orjson.dumps(self._build_v3(group_version)))
 
     def v2(self, accept: str = "") -> Document:
         """/openapi/v2: everything in one document; as protocol buffers for a client that asks for them (kubectl does, and reads nothing else)."""
         if openapi_protobuf.MEDIA_TYPE in accept:
-            return self._document("v2 protobuf", self._build_v2, openapi_protobuf.document, openapi_protobuf.ANSWERED_TYPE)
-        return self._document("v2", self._build_v2)
+            return self._document("v2 protobuf", lambda: openapi_protobuf.document(self._build_v2()), openapi_protobuf.ANSWERED_TYPE)
+        return self._document("v2", lambda: orjson.dumps(self._build_v2()))
 
-    def _document(
-        self, name: str, build: Callable[[], Object], encode: Callable[[Object], bytes] = orjson.dumps, content_type: str = "application/json"
-    ) -> Document:
+    def _document(self, name: str, build: Callable[[], bytes], content_type: str = "application/json") -> Document:
         found = self._documents.get(name)
         if found is None:
-            body = encode(build())
+            body = build()
             found = Document(body, gzip.compress(body, 5, mtime=0), f'"{hashlib.sha512(body).hexdigest().upper()}"', content_type)
             self._documents[name] = found
         return found
@@ -150,39 +173,43 @@ class OpenAPI:
         return {"title": "Kubernetes", "version": self._release}
 
     def _build_v3(self, group_version: str) -> Object:
-        definitions = self._load(self._release)
-        group, version = _parse_root(group_version)
-        paths: Object = {}
-        used: set[str] = set()
-        names = _names(definitions)
-        for operation in self._operations(group, version):
-            entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=True)})
-            entry[operation.method] = _v3_operation(operation, names, used)
-        schemas = {name: _rewrite(definitions[name], V3_SCHEMAS, name) for name in sorted(_closure(used, definitions))}
+        kinds = self._kinds.of_group_version(*_parse_root(group_version))
+        paths, schemas = self._described(kinds, V3_SCHEMAS)
+        if kinds[0].is_custom:
+            return {"openapi": "3.0.0", "info": _CUSTOM_INFO, "paths": paths, "components": {"schemas": schemas}}
         security = {"BearerToken": {"type": "apiKey", "description": "Bearer Token authentication", "name": "authorization", "in": "header"}}
-        return {
-            "openapi": "3.0.0",
-            "info": self._info(),
-            "paths": paths,
-            "components": {"schemas": schemas, "securitySchemes": security},
-        }
+        return {"openapi": "3.0.0", "info": self._info(), "paths": paths, "components": {"schemas": schemas, "securitySchemes": security}}
 
     def _build_v2(self) -> Object:
-        definitions = self._load(self._release)
-        paths: Object = {}
-        used: set[str] = set()
-        names = _names(definitions)
-        for group in self._kinds.groups():
-            for version in self._kinds.versions(group):
-                for operation in self._operations(group, version):
-                    entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=False)})
-                    entry[operation.method] = _v2_operation(operation, names, used)
-        schemas = {name: _rewrite(definitions[name], V2_SCHEMAS, name) for name in sorted(_closure(used, definitions))}
-        return {"swagger": "2.0", "info": self._info(), "paths": paths, "definitions": schemas}
+        paths, schemas = self._described(self._kinds.kinds, V2_SCHEMAS)
+        document: Object = {"swagger": "2.0", "info": self._info(), "paths": paths, "definitions": schemas}
+        for root, remote in self._remote.items():
+            theirs = orjson.loads(remote.openapi_v2 or b"{}")
+            paths |= {path: item for path, item in (theirs.get("paths") or {}).items() if path.startswith(f"/{root}/")}
+            for section in ("definitions", "parameters"):
+                if theirs.get(section):
+                    document[section] = theirs[section] | document.get(section, {})
+        return document
 
-    def _operations(self, group: str, version: str) -> Iterator[Operation]:
-        root = _root(group, version)
-        for kind in self._kinds.of_group_version(group, version):
+    def _described(self, kinds: Sequence[Kind], prefix: str) -> tuple[Object, Object]:
+        """The paths of some kinds, and every schema that these refer to."""
+        definitions = schema.load_definitions(self._release)
+        custom: Object = {}
+        for kind in kinds:
+            if kind.is_custom:
+                custom |= self._custom[kind.gvk].schemas(definitions, prefix)
+        names = _names(definitions) | _names(custom)
+        paths: Object = {}
+        used = {OBJECT_META, LIST_META} if all(kind.is_custom for kind in kinds) else {_WATCH_EVENT}
+        v3 = prefix == V3_SCHEMAS
+        for operation in self._operations(kinds):
+            entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=v3)})
+            entry[operation.method] = (_v3_operation if v3 else _v2_operation)(operation, names, used)
+        return paths, custom | {name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))}
+
+    def _operations(self, kinds: Sequence[Kind]) -> Iterator[Operation]:
+        for kind in kinds:
+            root = _root(kind.group, kind.version)
             collection = f"{root}/namespaces/{{namespace}}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
             yield from _collection_operations(collection, kind)
             yield from _object_operations(f"{collection}/{{name}}", kind)
@@ -299,8 +326,7 @@ def _answer_name(operation: Operation, names: Names) -> str:
     gvk = _gvk(operation)
     if operation.action == "deletecollection" or (operation.action == "delete" and operation.kind.kind != "Pod"):
         return _STATUS
-    suffix = "List" if operation.action == "list" else ""
-    return names.get((gvk["group"], gvk["version"], gvk["kind"] + suffix), "")
+    return names.get((gvk["group"], gvk["version"], operation.kind.list_kind if operation.action == "list" else gvk["kind"]), "")
 
 
 def _body_name(operation: Operation, names: Names) -> str:
@@ -369,7 +395,7 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
 def _closure(used: set[str], definitions: Object) -> set[str]:
     """The definitions named, and what they name in turn."""
     seen: set[str] = set()
-    pending = [*used, _WATCH_EVENT]
+    pending = [*used]
     while pending:
         name = pending.pop()
         if name in seen or name not in definitions:

@@ -1,0 +1,23 @@
+"""The definitions of the kinds that a release brings: a row of `api.kinds` with its schema, its strategy and its store."""
+
+from collections.abc import Callable, Iterator
+
+from kubette.api.kinds import Kind, KindTable
+from kubette.apimachinery.schema import Schemas
+from kubette.kube_apiserver import deprecation
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.kinds import lookup
+from kubette.kube_apiserver.storage.store import Store
+
+
+def definitions(table: KindTable, schemas: Schemas, store_of: Callable[[Kind], Store], disabled: frozenset[str]) -> Iterator[Definition]:
+    """`disabled` are the group-versions and resources that --runtime-config switches off."""
+    stores: dict[str, Store] = {}
+    for kind in table.kinds:
+        if kind.api_version in disabled or f"{kind.api_version}/{kind.resource}" in disabled:
+            continue
+        stored = table.by_resource(kind.stored_gv.group, kind.stored_gv.version, kind.resource) or kind
+        if kind.stored and stored.storage_prefix not in stores:
+            stores[stored.storage_prefix] = store_of(stored)
+        schema, strategy = schemas.for_gvk(*kind.gvk), lookup.strategy_for(stored, kind)
+        yield Definition(kind, stored, schema, strategy, stores.get(stored.storage_prefix), table.minor, deprecation.warning(kind, table.minor))

@@ -1,0 +1,79 @@
+"""All that one served resource is, as one value, whether it is built in or comes from a CustomResourceDefinition."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from kubette.api import conversions
+from kubette.api.kinds import Kind
+from kubette.apimachinery.schema import Schema
+from kubette.kube_apiserver.catalogue.openapi import Published
+from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.storage import record
+from kubette.kube_apiserver.storage.record import Record
+from kubette.kube_apiserver.storage.store import Store
+
+Object = dict[str, Any]
+
+
+class Codec(Protocol):
+    """Between one version of a custom resource and a store whose objects are of any version. A webhook may be asked: all raise ApiError."""
+
+    async def read(self, records: Sequence[Record]) -> list[Record]: ...
+
+    async def convert(self, obj: Object, api_version: str) -> Object: ...
+
+    async def from_storage(self, obj: Object) -> Object: ...
+
+    async def to_storage(self, obj: Object) -> Object: ...
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Definition:
+    """One served group-version of one resource. Kinds that are only answered (reviews) have no store.
+
+    `stored` is the version in which strategy and admission see objects. A built-in kind lies in etcd in it. A custom one is validated in the version
+    of the request, so `stored` is `kind`, and `codec` stands before the store.
+    """
+
+    kind: Kind
+    stored: Kind
+    schema: Schema | None
+    strategy: Strategy
+    store: Store | None
+    minor: int = 0
+    deprecation: str = ""  # the warning that every request gets
+    codec: Codec | None = None
+    published: Published | None = None  # where the release's own definitions do not describe it
+
+    async def read(self, records: list[Record]) -> list[Record]:
+        """Records of the store, as objects of `stored`."""
+        return records if self.codec is None else await self.codec.read(records)
+
+    async def read_one(self, found: Record) -> Record:
+        return found if self.codec is None else (await self.codec.read([found]))[0]
+
+    async def convert(self, obj: Object, to: Kind) -> Object:
+        """An object of this resource in another of its versions. The argument is left alone."""
+        return conversions.convert(obj, to.gv) if self.codec is None else await self.codec.convert(obj, to.api_version)
+
+    @property
+    def is_stored_version(self) -> bool:
+        return self.kind.api_version == self.stored.api_version
+
+    def to_served(self, obj: Object) -> Object:
+        return obj if self.is_stored_version else conversions.convert(obj, self.kind.gv)
+
+    def to_stored(self, obj: Object) -> Object:
+        return obj if self.is_stored_version else conversions.convert(obj, self.stored.gv)
+
+    def encoded(self, found: Record) -> bytes:
+        """The record in this group-version; shared bytes when it is stored in it."""
+        if self.is_stored_version:
+            return found.data
+        return found.view(self.kind.api_version, self._encode)
+
+    def _encode(self, found: Record) -> bytes:
+        obj = self.to_served(found.object())
+        revision = obj["metadata"].get("resourceVersion", "0")
+        return record.with_revision(record.head_of(self.kind.api_version, self.kind.kind), record.encode(obj), int(revision))

@@ -1,0 +1,19 @@
+"""Pure: a group-version that another server answers, as far as this one has to know it."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(frozen=True, slots=True)
+class RemoteAPI:
+    """What an APIService says, and what its server said when it was last asked."""
+
+    group: str
+    version: str
+    group_priority: int
+    version_priority: int
+    resources: Sequence[dict[str, Any]] = ()  # as aggregated discovery has them
+    is_current: bool = False  # else its discovery is marked Stale
+    openapi_v3: bytes = b""  # the document of this group-version
+    openapi_v2: bytes = b""  # the server's whole document: a JSON object

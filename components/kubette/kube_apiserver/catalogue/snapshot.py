@@ -1,0 +1,54 @@
+"""The catalogue at one moment. It never changes; routing, discovery and OpenAPI are derived from it. Lookups are dict reads."""
+
+from collections.abc import Iterator, Sequence
+
+from kubette.api.kinds import KindTable
+from kubette.apimachinery.schema import Schemas
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.catalogue.discovery import Discovery
+from kubette.kube_apiserver.catalogue.openapi import OpenAPI
+from kubette.kube_apiserver.catalogue.remote import RemoteAPI
+from kubette.kube_apiserver.storage.store import Store
+
+
+class Snapshot:
+    """Every served resource, by group, version and name. `schemas` are those of the release."""
+
+    def __init__(self, minor: int, schemas: Schemas, address: str, definitions: Sequence[Definition], remote: Sequence[RemoteAPI] = ()) -> None:
+        self.schemas = schemas
+        self.table = KindTable(minor, (one.kind for one in definitions))
+        self.discovery = Discovery(self.table, address, remote)
+        published = {one.kind.gvk: one.published for one in definitions if one.published is not None}
+        self.openapi = OpenAPI(self.table, f"v1.{minor}", published, remote)
+        self._definitions = {(one.kind.group, one.kind.version, one.kind.resource): one for one in definitions}
+        self._group_versions = {key[:2] for key in self._definitions}
+        self._remote = {(one.group, one.version): one for one in remote}
+        self._by_group: dict[tuple[str, str], Definition] = {}
+        for one in definitions:
+            kind = one.kind
+            if (kind.group, kind.resource) not in self._by_group or kind.gv == kind.stored_gv:
+                self._by_group[kind.group, kind.resource] = one
+
+    def find(self, group: str, version: str, resource: str) -> Definition | None:
+        return self._definitions.get((group, version, resource))
+
+    def by_group(self, group: str, resource: str) -> Definition | None:
+        """The resource in the version it is stored in, for the server's own use."""
+        return self._by_group.get((group, resource))
+
+    def remote(self, group: str, version: str) -> RemoteAPI | None:
+        return self._remote.get((group, version))
+
+    def serves(self, group: str, version: str) -> bool:
+        """Whether this server itself does."""
+        return (group, version) in self._group_versions
+
+    def __iter__(self) -> Iterator[Definition]:
+        return iter(self._definitions.values())
+
+    def __contains__(self, definition: Definition) -> bool:
+        kind = definition.kind
+        return self.find(kind.group, kind.version, kind.resource) is definition
+
+    def stores(self) -> Iterator[Store]:
+        return iter(dict.fromkeys(one.store for one in self if one.store is not None))
