@@ -26,6 +26,7 @@ def run(options: Any) -> int:
     if place.is_running():
         with client.Control(place) as control:
             status = {"running": True, **control.status()}
+    status |= {"offline": cluster.offline, "hostPorts": cluster.host_ports, "runtime": cluster.runtime}
     if options.output == "json":
         print(json.dumps(status, indent=2))
         return 0
@@ -37,6 +38,7 @@ def run(options: Any) -> int:
         uptime = age(SYSTEM_CLOCK.wall() - machine["startedAt"]) if machine["startedAt"] else "-"
         rows.append((machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-"))
     print(table(rows))
+    print(surroundings.network(cluster, status))
     for complaint in surroundings.complaints(status):
         print(complaint)
     return 0

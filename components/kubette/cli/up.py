@@ -4,6 +4,7 @@ import dataclasses
 import fcntl
 import os
 import shlex
+import shutil
 import signal
 from typing import Any, NoReturn
 
@@ -30,8 +31,21 @@ def flags() -> FlagSet:
     flag_set.bool("machines-only", False, "Give the machines power and leave kubeadm init and kubeadm join to you.")
     flag_set.string("etcd", "stacked", f"Where etcd is: stacked (on the control planes) or external (on a machine of its own, {spec.ETCD_MACHINE}).")
     flag_set.bool("offline", False, f"Let nothing leave this computer. Remembered until --offline=false; ${OFFLINE_VARIABLE} stands for the flag.")
+    _choice(flag_set, "way-out", ("auto", *spec.CARRIERS), "Who carries what pods and machines send to the network")
+    flag_set.custom("host-ports", (), spec.parse_host_ports, f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}.", "ints")
     flag_set.bool("retain", False, "Keep a new cluster that failed to start, for inspection.")
     return flag_set
+
+
+def _choice(flag_set: FlagSet, name: str, values: tuple[str, ...], what: str) -> None:
+    """The first value is the default."""
+
+    def parse(text: str) -> str:
+        if text not in values:
+            raise ValueError(f"must be one of {', '.join(values)}")
+        return text
+
+    flag_set.custom(name, values[0], parse, f"{what}: {', '.join(values)}.", "string")
 
 
 def run(options: Any) -> int:
@@ -56,7 +70,7 @@ def run(options: Any) -> int:
         )
     is_new = not place.exists()
     cluster = wanted if is_new else _existing(place, wanted, options.changed)
-    cluster = dataclasses.replace(cluster, offline=_is_offline(options, cluster))
+    cluster = _connected(cluster, options)
     host_checks.check_rights()
     chosen = options.api_port if "api-port" in options.changed else cluster.api_port
     api_socket = host_checks.reserve_api_port(options.name, chosen, "api-port" in options.changed)
@@ -97,6 +111,21 @@ def run(options: Any) -> int:
         for complaint in surroundings.complaints(control.status()):
             progress.say(f"warning: {complaint}")
     return 0
+
+
+def _connected(cluster: spec.Cluster, options: Any) -> spec.Cluster:
+    """What a cluster may reach can change at each start, and is remembered."""
+    cluster = dataclasses.replace(
+        cluster,
+        offline=_is_offline(options, cluster),
+        way_out=options.way_out if "way-out" in options.changed else cluster.way_out,
+        host_ports=options.host_ports if "host-ports" in options.changed else cluster.host_ports,
+    )
+    if cluster.offline and "way-out" in options.changed:
+        raise CommandError(f'cluster "{cluster.name}" is offline: --way-out needs --offline=false')
+    if not cluster.offline and cluster.way_out not in ("auto", "relay") and not shutil.which(cluster.way_out):
+        raise CommandError(f"{cluster.way_out} is not installed; --way-out=auto does without it")
+    return cluster
 
 
 def _is_offline(options: Any, cluster: spec.Cluster) -> bool:

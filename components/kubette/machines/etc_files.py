@@ -67,8 +67,7 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
         "etc/group": (group, 0o644),
         "etc/hostname": (machine.name + "\n", 0o644),
         "etc/hosts": (hosts(machine, cluster), 0o644),
-        # The switch answers nothing on port 53, and says so at once: names outside the cluster fail fast.
-        "etc/resolv.conf": (f"nameserver {spec.SWITCH_ADDRESS}\noptions timeout:1 attempts:1\n", 0o644),
+        "etc/resolv.conf": (f"nameserver {spec.SWITCH_ADDRESS}\n", 0o644),
         "etc/nsswitch.conf": (
             "passwd: files\ngroup: files\nshadow: files\nhosts: files dns\nnetworks: files\nprotocols: files\nservices: files\nethers: files\nrpc: files\n",
             0o644,

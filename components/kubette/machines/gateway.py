@@ -1,10 +1,10 @@
 """The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
 
 A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (Nodes to routes on the switch), the host's node ports
-(Services to listeners on 127.0.0.1) and the cluster's storage (`local_path/`). All of it follows watches and the supervisor's word on who has power; nothing is polled but the health of
+(Services to listeners on 127.0.0.1), the way out (`way_out/`) and the cluster's storage (`local_path/`). All of it follows watches and the supervisor's word on who has power; nothing is polled but the health of
 several control planes and the age of the administrator's kubeconfig.
 
-One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's and opens listening sockets there.
+One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's and opens sockets there.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ import dataclasses
 import errno
 import json
 import os
+import resource
 import signal
 import socket
 from collections.abc import Callable, Sequence
@@ -24,6 +25,7 @@ from kubette.component_base import logs, run
 from kubette.machines import forwarding, layout, namespaces, network, node_ports, port_holder, spec
 from kubette.machines.load_balancer import LoadBalancer
 from kubette.machines.node_ports import NodePort
+from kubette.machines.way_out import carriers, host_ports, names, sockets
 from kubette.stdx import nftables, tasks
 
 log = logs.logger(__name__)
@@ -38,6 +40,8 @@ CONTROL_BYTES_MAX = 1 << 20
 def main(place: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket: socket.socket | None, channel: socket.socket) -> int:
     """Run in a fork of the supervisor until SIGTERM, or until the supervisor is gone."""
     run.set_title(f"kubette: gateway {cluster.name}", [])
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # two for each connection
     # The pool's thread is made now, in the host's network; setns moves the calling thread alone.
     host_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="host")
     host_side.submit(int).result()
@@ -103,6 +107,7 @@ class Gateway:
         self._nodes = _Mirror(lambda: self._wake.set())
         self._services = _Mirror(lambda: self._wake.set())
         self._turn = 0
+        self._way_out: dict[str, str] = {}
 
     async def serve(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -115,7 +120,9 @@ class Gateway:
             await self._open_api()
             # The machines have the same kernel, and rights as this network's owner: what cannot be enforced here cannot be there.
             self._policy_refusal = await self._loop.run_in_executor(self._switch_side, nftables.refusal)
-            scope.start(self._listen_to_supervisor(stop), "supervisor")
+            reader, self._writer = await asyncio.open_connection(sock=self._channel, limit=CONTROL_BYTES_MAX)
+            scope.start(self._listen_to_supervisor(reader, stop), "supervisor")
+            self._open_way_out()
             scope.start(self._balancer.check_for_ever(), "health")
             scope.start(self._follow_api(), "api")
             scope.start(self._watch_admin_file(), "admin")
@@ -127,6 +134,18 @@ class Gateway:
                 failure.result()
             for forwarder in [*self._forwarders, *self._ports.values()]:
                 await forwarder.close()
+
+    def _open_way_out(self) -> None:
+        def changed(state: dict[str, str]) -> None:
+            self._way_out = state
+            self._report()
+
+        host = sockets.Host(self._host_side)
+        self._scope.start(names.NameServer(host, self._cluster.offline).serve(), "names")
+        for port in self._cluster.host_ports:
+            self._scope.start(host_ports.serve(port, host), f"host port {port}")
+        if not self._cluster.offline:
+            self._scope.start(carriers.keep_open(self._cluster.way_out, host, changed), "way out")
 
     # The API
 
@@ -141,9 +160,7 @@ class Gateway:
         for forwarder in [*self._forwarders, *self._ports.values()]:
             forwarder.cut(machine)
 
-    async def _listen_to_supervisor(self, stop: asyncio.Event) -> None:
-        reader, writer = await asyncio.open_connection(sock=self._channel, limit=CONTROL_BYTES_MAX)
-        self._writer = writer
+    async def _listen_to_supervisor(self, reader: asyncio.StreamReader, stop: asyncio.Event) -> None:
         while line := await reader.readline():
             message = json.loads(line)
             if "machinesOn" in message:
@@ -174,8 +191,8 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                for resource, sink in ((resources.NODES, self._nodes), (resources.SERVICES, self._services)):
-                    watches.start(reflector.Reflector(client, resource, sink).run(), resource.resource)
+                for watched, sink in ((resources.NODES, self._nodes), (resources.SERVICES, self._services)):
+                    watches.start(reflector.Reflector(client, watched, sink).run(), watched.resource)
                 watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
                 reloaded, failed = watches.start(self._reload.wait()), watches.start(watches.wait())
                 await asyncio.wait([reloaded, failed], return_when=asyncio.FIRST_COMPLETED)
@@ -267,6 +284,7 @@ class Gateway:
         status = {
             "routes": dict(sorted(self._routes.items())),
             "nodePorts": [{"port": p.port, "protocol": p.protocol} for p in sorted(self._ports)],
+            "wayOut": self._way_out,
             "policyRefusal": self._policy_refusal,
             "failedNodePorts": [{"port": p.port, "protocol": p.protocol, "error": text} for p, text in sorted(self._failed_ports.items())],
         }

@@ -10,6 +10,7 @@ from typing import Any
 from kubette.api import releases
 
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
+HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
 PREFIX_LENGTH = 24
 POD_NETWORK = "10.244.0.0/16"
@@ -22,6 +23,7 @@ MACHINES_MAX = 200  # addresses .11 to .210 of the switch's /24
 CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 nobody has measured
 
 STYLES = ("kubeadm", "systemd")
+CARRIERS = ("pasta", "slirp4netns", "relay")  # of the way out, in the order in which "auto" tries them
 ETCD_MACHINE = "etcd-server"
 # For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the machine (as kind has it).
 DISK_IS_SHARED: dict[str, Any] = {
@@ -58,7 +60,7 @@ class Machine:
 class Cluster:
     """The whole of `cluster.json`. `initialized`: there is a control plane (`kubeadm init` has succeeded); `joined`: machines that are nodes;
     `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was given the default StorageClass.
-    `offline`: nothing of it leaves the computer."""
+    `offline`: nothing of it leaves the computer, else `way_out` carries it; `host_ports`: what it may reach of the host's loopback."""
 
     name: str
     kubernetes_version: str
@@ -70,6 +72,9 @@ class Cluster:
     by_hand: bool = False
     has_storage: bool = False
     offline: bool = True
+    way_out: str = "auto"
+    host_ports: tuple[int, ...] = ()
+    runtime: str = "embedded"
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:
@@ -133,6 +138,9 @@ class Cluster:
             "byHand": self.by_hand,
             "hasStorage": self.has_storage,
             "offline": self.offline,
+            "wayOut": self.way_out,
+            "hostPorts": list(self.host_ports),
+            "runtime": self.runtime,
             "machines": [{**asdict(m), "address": m.address} for m in self.machines],
         }
 
@@ -151,6 +159,9 @@ def from_json(data: dict[str, Any]) -> Cluster:
             by_hand=data.get("byHand", False),
             has_storage=data.get("hasStorage", False),
             offline=data.get("offline", True),  # a cluster that was made without a way out gets none unasked
+            way_out=data.get("wayOut", "auto"),
+            host_ports=tuple(data.get("hostPorts", ())),
+            runtime=data.get("runtime", "embedded"),
         )
     except (KeyError, TypeError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error
@@ -163,6 +174,17 @@ def check_name(name: str) -> None:
             f'invalid name "{name}": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or "-", '
             "must start and end with an alphanumeric character, and must be no more than 40 characters"
         )
+
+
+def parse_host_ports(text: str) -> tuple[int, ...]:
+    """`5432,8080`."""
+    words = [word.strip() for word in text.split(",") if word.strip()]
+    if not all(word.isdecimal() and 0 < int(word) < 1 << 16 for word in words):
+        raise SpecError("ports are numbers between 1 and 65535")
+    ports = {int(word) for word in words}
+    if 53 in ports:
+        raise SpecError("port 53 is the machines' name server, which asks the host's own")
+    return tuple(sorted(ports))
 
 
 def plan(
