@@ -20,7 +20,7 @@ _FIELD = re.compile(r'^\s+(?:(\w+)\s+)?([\w.*\[\]]+)\s+`(?=.*json:"([^"]*)").*?p
 _STRUCT = re.compile(r"^type (\w+) struct ?\{")
 _NAMED = re.compile(r"^type (\w+) =? ?([\w.*\[\]]+)\s*(?://.*)?$")
 _WRAPPED = re.compile(r"\+protobuf\.nullable=true\n(?://.*\n)*type (\w+) \[\]")
-_IMPORT = re.compile(r'^\s+(?:(\w+) )?"(k8s\.io/[^"]+)"')
+_IMPORT = re.compile(r'^(?:import)?\s+(?:(\w+) )?"(k8s\.io/[^"]+)"')
 # Beside the stable versions: those that a release serves, stores objects in, or takes fields from.
 _UNSTABLE = (
     *("admissionregistration/v1alpha1", "admissionregistration/v1beta1", "certificates/v1beta1", "flowcontrol/v1beta3"),

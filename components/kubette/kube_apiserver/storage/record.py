@@ -10,9 +10,10 @@ from typing import Any
 import orjson
 
 from kubette.api import conversions
+from kubette.api.kinds import KINDS
 from kubette.apimachinery import codec, protobuf, status
-from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.kinds import lookup
 
 Object = dict[str, Any]
 
@@ -49,11 +50,19 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
     # Somebody else wrote it (upstream's API server, an etcdctl put): the slow way gives the same.
     obj = decode(value)
     if value.startswith(protobuf.MAGIC):
-        # Upstream keeps some kinds in an older version than it serves them in.
-        group, _, version = orjson.loads(head + b"}}")["apiVersion"].rpartition("/")
-        obj = conversions.convert(obj, GroupVersion(group, version))
+        obj = _as_upstream_reads(obj, head)
     obj.setdefault("metadata", {})["resourceVersion"] = str(revision)
     return orjson.dumps(obj)
+
+
+def _as_upstream_reads(obj: Object, head: bytes) -> Object:
+    """It keeps some kinds in an older version than it serves them in, and fills in some defaults only when it reads (the phase of a new claim)."""
+    kind = next((one for one in KINDS if one.kind == obj["kind"] and head_of(one.api_version, one.kind) == head), None)
+    if kind is None:
+        raise Unreadable(f"converting ({obj['apiVersion']}, Kind={obj['kind']}): unknown conversion")
+    obj = conversions.convert({"kind": kind.kind, "apiVersion": kind.api_version, "metadata": {}, **obj}, kind.gv)
+    lookup.strategy_for(kind).default(obj)
+    return obj
 
 
 def decode(value: bytes) -> Object:
