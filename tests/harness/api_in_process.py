@@ -94,7 +94,7 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
     finally:
         app.Client = before  # type: ignore[misc]
     await built.feed.start()
-    following = asyncio.create_task(built.feed.run())
+    following = [asyncio.create_task(part.run()) for part in (built.feed, built.custom_resources) if part is not None]
     api = Api(built)
     try:
         for path, kind in (("/api/v1/namespaces", "Namespace"), ("/api/v1/namespaces/default/serviceaccounts", "ServiceAccount")):
@@ -102,5 +102,6 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
             assert made.status == 201, made.body
         yield api
     finally:
-        following.cancel()
-        await asyncio.gather(following, return_exceptions=True)
+        for task in following:
+            task.cancel()
+        await asyncio.gather(*following, return_exceptions=True)

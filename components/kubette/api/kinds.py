@@ -55,6 +55,7 @@ class Kind:
     # Of a CustomResourceDefinition, which also chooses what its lists are called.
     is_custom: bool = False
     custom_list_kind: str = ""
+    is_terminating: bool = False  # its definition is being deleted
 
     @property
     def api_version(self) -> str:
@@ -223,7 +224,6 @@ _OTHERS = (
         status=True,
         categories=("api-extensions",),
     ),
-    # Nothing can be created here. But kubectl lists them to explain a kind that it does not know, and is content with none.
     _row(
         "apiextensions.k8s.io/v1",
         "CustomResourceDefinition",
@@ -232,7 +232,7 @@ _OTHERS = (
         cluster=True,
         storage="/registry/apiextensions.k8s.io/customresourcedefinitions",
         categories=("api-extensions",),
-        verbs=("get", "list", "watch"),
+        status=True,
     ),
     _row("coordination.k8s.io/v1", "Lease", "leases"),
     _row("discovery.k8s.io/v1", "EndpointSlice", "endpointslices"),

@@ -32,6 +32,9 @@ from kubette.kube_apiserver.encryption import metrics as encryption_metrics
 from kubette.kube_apiserver.encryption.at_rest import AtRest
 from kubette.kube_apiserver.encryption.configuration import GroupResource
 from kubette.kube_apiserver.encryption.sealed_values import SealedValues
+from kubette.kube_apiserver.extensions.custom_resources import controller, serving
+from kubette.kube_apiserver.extensions.services import Resolver
+from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Check, Health
 from kubette.kube_apiserver.lister import CacheLister
@@ -116,14 +119,20 @@ class App:
             self.core.new_uid,
             self.core.rng,
         )
+        self.webhooks = WebhookClient(Resolver(lister, self.core.rng, routes_to_endpoints=False))
+        defined = catalogue.current.by_group(serving.GROUP, serving.RESOURCE)
+        custom = serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
+        self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
         self._stopping = False
         encryption = self._encryption_checks()
         checks = {"ping": _healthy, "log": _healthy, "etcd": self._check_etcd, **encryption, **self.post_start.checks()}
+        if custom is not None:
+            checks["poststarthook/crd-informer-synced"] = custom.check
         health = Health(checks, self._readiness(), not_of_life=encryption)
         pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
         others = NonResources(self.core, health, pages, aggregation.Aggregator(lister, options))
-        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others)
+        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom)
 
     def _at_rest(self, registry: metrics.Registry) -> AtRest:
         options = self.config.options
@@ -173,6 +182,9 @@ class App:
             if options.etcd_compaction_interval > 0:
                 work = compactor.Compactor(self.client, options.etcd_compaction_interval)
                 scope.start(guard(work.run, lambda error: log.error("Failed to compact etcd", err=error)), "compactor")
+            if self.custom_resources is not None:
+                following = guard(self.custom_resources.run, lambda error: log.error("Failed to follow custom resource definitions", err=error))
+                scope.start(following, "custom-resources")
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
             try:

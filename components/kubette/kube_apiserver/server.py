@@ -19,6 +19,7 @@ from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authenticator, AuthzAttributes, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
+from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.filters.in_flight import InFlight
@@ -52,7 +53,15 @@ LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
 class Server:
     """`handle` is aiohttp's raw handler."""
 
-    def __init__(self, core: Core, authenticator: Authenticator, subresources: Mapping[tuple[str, str, str], Handler], others: NonResources) -> None:
+    def __init__(
+        self,
+        core: Core,
+        authenticator: Authenticator,
+        subresources: Mapping[tuple[str, str, str], Handler],
+        others: NonResources,
+        custom: Serving | None,
+    ) -> None:
+        self._custom = custom
         self._core, self._authenticator = core, authenticator
         self._subresources = subresources
         self._others = others
@@ -170,6 +179,8 @@ class Server:
             trail.decided(decision)
         if not decision.allowed:
             raise authentication.forbidden(attrs, decision.reason)
+        if self._custom is not None and self._may_be_behind(info, self._custom):
+            await self._custom.catch_up()
         if not info.is_resource:
             return await self._others.answer(request, info, user)
         resource = core.resources.find(info.group, info.version, info.resource)
@@ -182,6 +193,16 @@ class Server:
         form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom)
         call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
         return await handler(call)
+
+    def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
+        """Whether the answer might deny a custom resource that exists: one established through another server a moment ago, or before this one started.
+
+        The garbage collector would take that for the absence of its objects.
+        """
+        if not info.is_resource:
+            return not custom.has_synced and info.path.startswith(("/apis", "/openapi"))
+        served = self._core.resources
+        return "." in info.group and served.find(info.group, info.version, info.resource) is None and served.remote(info.group, info.version) is None
 
     def _handler(self, info: RequestInfo, resource: Definition) -> Handler:
         """Raises NotFound or MethodNotAllowed."""

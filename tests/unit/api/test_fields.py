@@ -35,7 +35,7 @@ def short(name: str) -> str:
 
 def references(value: Any) -> Iterator[str]:
     if isinstance(value, dict):
-        if "$ref" in value:
+        if isinstance(value.get("$ref"), str):
             yield value["$ref"].rpartition("/")[2]
         for inner in value.values():
             yield from references(inner)
@@ -55,8 +55,7 @@ def stable_kinds() -> dict[tuple[str, str], str]:
 
 
 def served_kinds() -> set[tuple[str, str]]:
-    """All but those that are always an empty list."""
-    return {(f"{kind.group}/{kind.version}", kind.kind) for kind in kinds.KINDS if not kind.stored or "create" in kind.verbs}
+    return {(f"{kind.group}/{kind.version}", kind.kind) for kind in kinds.KINDS}
 
 
 @cache
@@ -117,7 +116,7 @@ def test_the_places_know_the_fields() -> None:
     strangers = [
         f"{place}: {kind}.{field}"
         for kind, field, place in claims(READ)
-        if not re.search(rf"\b[{field[0]}{field[0].upper()}]{field[1:]}\b", text(place))
+        if not re.search(rf"(?<!\w)[{field[0]}{field[0].upper()}]{field[1:]}\b", text(place))
     ]
     assert strangers == []
 

@@ -56,12 +56,6 @@ async def test_deprecated_versions_warn(api: Api) -> None:
     assert (await api("GET", MAPS)).warnings == []
 
 
-async def test_there_are_no_custom_resources(api: Api) -> None:
-    path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-    assert (await api("GET", path)).body["items"] == []
-    assert (await api("POST", path, {})).status == 405
-
-
 async def test_explain_knows_the_values_of_a_field(api: Api) -> None:
     schemas = (await api("GET", "/openapi/v3/api/v1")).body["components"]["schemas"]
     assert schemas["io.k8s.api.core.v1.Container"]["properties"]["imagePullPolicy"]["enum"] == ["Always", "IfNotPresent", "Never"]

@@ -5,6 +5,7 @@ from typing import Any, cast
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
+from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.storage.store import Remove
@@ -22,12 +23,15 @@ class Loopback:
     def __init__(self, core: Core) -> None:
         self._core = core
 
-    def _call(self, verb: str, group: str, resource: str, namespace: str, name: str) -> Call:
+    def _call(self, verb: str, group: str, resource: str, namespace: str, name: str, subresource: str = "") -> Call:
         found = self._core.resources.by_group(group, resource)
         if found is None:
             raise status.path_not_found()
+        return self._call_of(found, verb, namespace, name, subresource)
+
+    def _call_of(self, found: Definition, verb: str, namespace: str, name: str, subresource: str = "") -> Call:
         kind = found.kind
-        info = RequestInfo(True, "", verb, "apis" if group else "api", group, kind.version, namespace, resource, "", name)
+        info = RequestInfo(True, "", verb, "apis" if kind.group else "api", kind.group, kind.version, namespace, kind.resource, subresource, name)
         # No request: nothing behind the decoding of a body looks at it.
         return Call(self._core, cast(Any, None), info, USER, found, "", {})
 
@@ -54,12 +58,20 @@ class Loopback:
 
     async def update(self, group: str, resource: str, obj: Object, subresource: str = "") -> Object:
         """Replace it; a resourceVersion in `obj` must be the current one."""
-        call = self._call("update", group, resource, meta.namespace(obj), meta.name(obj))
+        call = self._call("update", group, resource, meta.namespace(obj), meta.name(obj), subresource)
 
         async def change(old: Object) -> Object | Remove:
             return await write.prepare_update(call, copy(obj), old, OPTIONS, subresource)
 
         return (await persist.update(call, change, False)).object()
+
+    async def delete_object(self, definition: Definition, obj: Object) -> None:
+        """This very object, also of a version that is not served. It is no error that it is gone, or another has its name."""
+        try:
+            await delete.delete(self._call_of(definition, "delete", meta.namespace(obj), meta.name(obj)), delete.DeleteOptions(uid=meta.uid(obj)))
+        except status.ApiError as error:
+            if not (status.is_not_found(error) or status.is_conflict(error)):
+                raise
 
     async def delete(self, group: str, resource: str, namespace: str, name: str) -> None:
         """What is not there is no error."""

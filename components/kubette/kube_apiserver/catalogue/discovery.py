@@ -153,6 +153,10 @@ def api_group(group: str, names: Iterable[str]) -> Object:
     return {"name": group, "versions": versions, "preferredVersion": versions[0]}
 
 
+def _verbs(kind: Kind) -> list[str]:
+    return [verb for verb in kind.verbs if not (kind.is_terminating and verb in ("create", "patch", "update"))]
+
+
 def api_resources(kind: Kind, subresources: Iterable[Subresource]) -> list[Object]:
     """`pods` and its subresources, as an APIResourceList has them."""
     main: Object = {
@@ -160,7 +164,7 @@ def api_resources(kind: Kind, subresources: Iterable[Subresource]) -> list[Objec
         "singularName": kind.singular,
         "namespaced": kind.namespaced,
         "kind": kind.kind,
-        "verbs": list(kind.verbs),
+        "verbs": _verbs(kind),
     }
     if kind.short_names:
         main["shortNames"] = list(kind.short_names)
@@ -181,14 +185,15 @@ def api_resources(kind: Kind, subresources: Iterable[Subresource]) -> list[Objec
 
 
 def _aggregated_resource(kind: Kind, subresources: Iterable[Subresource]) -> Object:
+    # Upstream leaves group and version of a built-in kind empty where they are those of the list it stands in.
+    group, version = kind.gv if kind.is_custom else ("", "")
     resource: Object = {
         "resource": kind.resource,
-        "responseKind": {"group": "", "version": "", "kind": kind.kind},
+        "responseKind": {"group": group, "version": version, "kind": kind.kind},
         "scope": "Namespaced" if kind.namespaced else "Cluster",
         "singularResource": kind.singular,
-        "verbs": list(kind.verbs),
+        "verbs": _verbs(kind),
     }
-    # Upstream leaves group and version empty where they are those of the list they stand in.
     if kind.short_names:
         resource["shortNames"] = list(kind.short_names)
     if kind.categories:
@@ -196,7 +201,7 @@ def _aggregated_resource(kind: Kind, subresources: Iterable[Subresource]) -> Obj
     entries = [
         {
             "subresource": subresource.name,
-            "responseKind": {"group": subresource.group, "version": subresource.version, "kind": subresource.kind or kind.kind},
+            "responseKind": {"group": subresource.group or group, "version": subresource.version or version, "kind": subresource.kind or kind.kind},
             "verbs": list(subresource.verbs),
         }
         for subresource in subresources

@@ -47,8 +47,9 @@ class Snapshot:
         return iter(self._definitions.values())
 
     def __contains__(self, definition: Definition) -> bool:
-        kind = definition.kind
-        return self.find(kind.group, kind.version, kind.resource) is definition
+        """Whether its objects are still read as it reads them."""
+        found = self._definitions.get(definition.kind.gvr)
+        return found is not None and found.codec is definition.codec
 
     def stores(self) -> Iterator[Store]:
         return iter(dict.fromkeys(one.store for one in self if one.store is not None))

@@ -12,6 +12,7 @@ from kubette.apimachinery import codec, field_errors, meta, protobuf, status, ti
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.extensions.custom_resources import conditions
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.request_info import is_true
@@ -195,6 +196,9 @@ def _mismatch(call: Call, old: Object, what: str, wanted: str, found: str, happe
 
 def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove:
     """What a delete makes of the object: the object marked, or its removal. `old` is changed."""
+    if call.resource.stored.group_resource == "customresourcedefinitions.apiextensions.k8s.io" and not meta.is_being_deleted(old):
+        conditions.begin_deletion(old, call.core.now())
+        return old
     metadata = meta.metadata(old)
     finalizers = planned_finalizers(call, old, opts)
     grace = graceful_period(call, old, opts)

@@ -12,16 +12,16 @@ def stored(fields: FieldSelector, kind: Kind, own: tuple[str, ...]) -> FieldSele
 
     A kind without fields of its own knows both, even if it has no namespaces.
     """
-    known = {NAME, *own, *((NAMESPACE,) if kind.namespaced or not own else ())}
+    known = {NAME, *own, *((NAMESPACE,) if kind.namespaced or not (own or kind.is_custom) else ())}
     is_event = kind.group == "events.k8s.io"
     if is_event:
         known = {_of_event(field) for field in known}
     for term in fields.terms:
         if term.field in known:
             continue
-        if not own:
+        if not own and not kind.is_custom:
             raise status.bad_request(f'"{term.field}" is not a known field selector: only "{NAME}", "{NAMESPACE}"')
-        if kind.kind == "Job":
+        if kind.group_kind == "Job.batch":
             raise status.bad_request(f'field label "{term.field}" not supported for Job')
         raise status.bad_request(f"field label not supported: {term.field}")
     return fields.renamed(_of_core_event) if is_event else fields

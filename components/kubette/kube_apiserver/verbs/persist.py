@@ -42,6 +42,7 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
     assert store is not None
     namespace, name = meta.namespace(obj), meta.name(obj)
     if call.resource.codec is not None:
+        _check_defined(call, name)
         obj = await call.resource.codec.to_storage(obj)
     if not dry_run:
         work = store.create(namespace, name, obj, ttl_of(call))
@@ -56,7 +57,7 @@ async def update(call: Call, change: Update, dry_run: bool, create: bool = False
     store, info = call.resource.store, call.info
     assert store is not None
     if call.resource.codec is not None:
-        change = _converting(call.resource.codec, change)
+        change = _converting(call, call.resource.codec, change)
     if not dry_run:
         work = store.update(info.namespace, info.name, change, ttl_of(call), create)
         return await call.resource.read_one(await (work if call.trail is None else _measured(call, work)))
@@ -67,11 +68,21 @@ async def update(call: Call, change: Update, dry_run: bool, create: bool = False
     return await call.resource.read_one(dry_record(store, changed.object if isinstance(changed, Remove) else changed))
 
 
-def _converting(codec: Codec, change: Update) -> Update:
+def _check_defined(call: Call, name: str) -> None:
+    """Asked of the newest snapshot, and last: an object that is made while its definition goes would stay behind. Raises Forbidden."""
+    kind = call.resource.kind
+    current = call.core.resources.by_group(kind.group, kind.resource)
+    if current is None or current.kind.is_terminating:
+        raise status.forbidden(kind.group_resource, name, "create not allowed while custom resource definition is terminating")
+
+
+def _converting(call: Call, codec: Codec, change: Update) -> Update:
     """`change`, for objects as they lie in etcd."""
 
     async def converted(old: Object) -> Object | Remove:
         new = await change(await codec.from_storage(old) if old else old)
+        if not old:
+            _check_defined(call, call.info.name)
         return new if isinstance(new, Remove) else await codec.to_storage(new)
 
     return converted

@@ -1,0 +1,133 @@
+"""Pure: the status of a definition: which of its names are its own, whether it is established, approved, structural, and how far its deletion is."""
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.extensions.custom_resources import authorities, keywords, structure
+
+Object = dict[str, Any]
+
+CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
+APPROVAL_ANNOTATION = "api-approved.kubernetes.io"
+_APPROVAL_POLICY = "see https://github.com/kubernetes/enhancements/pull/1111"
+# Names compete within a group: those of paths with each other, and those of kinds.
+_NAME_POOLS = (("plural", "singular", "shortNames"), ("kind", "listKind"))
+
+
+class Condition(NamedTuple):
+    type: str
+    holds: bool
+    reason: str
+    message: str
+
+
+DELETION_PENDING = Condition(
+    "Terminating", True, "InstanceDeletionPending", "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
+)
+DELETION_IN_PROGRESS = Condition("Terminating", True, "InstanceDeletionInProgress", "CustomResource deletion is in progress")
+DELETION_COMPLETED = Condition("Terminating", False, "InstanceDeletionCompleted", "removed all instances")
+NEVER_ESTABLISHED = Condition("Terminating", False, "NeverEstablished", "resource was never established")
+OVERLAPPING = Condition("Terminating", False, "OverlappingBuiltInResource", "instances overlap with built-in resources in storage")
+
+
+def deletion_failed(why: str) -> Condition:
+    return Condition("Terminating", True, "InstanceDeletionFailed", f"could not issue all deletes: {why}")
+
+
+def put(status: Object, condition: Condition, now: str) -> None:
+    """Its time is that at which it last began or ceased to hold."""
+    status["conditions"] = entries = status.get("conditions") or []
+    entry = next((one for one in entries if one.get("type") == condition.type), None)
+    if entry is None:
+        entries.append(entry := {"type": condition.type})
+    if entry.get("status") != str(condition.holds):
+        entry |= {"status": str(condition.holds), "lastTransitionTime": now}
+    entry |= {"reason": condition.reason, "message": condition.message}
+
+
+def begin_deletion(crd: Object, now: str) -> None:
+    """A definition never goes at once: its objects go first."""
+    meta.metadata(crd).update(deletionTimestamp=now, finalizers=list(dict.fromkeys([*meta.finalizers(crd), CLEANUP_FINALIZER])))
+    put(crd.setdefault("status", {}), DELETION_PENDING, now)
+
+
+def plan_status(crd: Object, group: Iterable[Object], now: str) -> Object:
+    """`group` are the other definitions of its group."""
+    status: Object = copy(crd["status"])
+    if approved := approval(crd):
+        put(status, approved, now)
+    if crd["spec"].get("preserveUnknownFields"):
+        put(status, _non_structural(crd), now)
+    else:
+        status["conditions"] = [one for one in status.get("conditions") or () if one.get("type") != "NonStructuralSchema"]
+    status["acceptedNames"], accepted = _claim_names(crd, [accepted_names(other) for other in group])
+    put(status, accepted, now)
+    if not meta.is_condition_true(crd, "Established"):
+        put(status, _established(crd, accepted.holds), now)
+    return status
+
+
+def accepted_names(crd: Object) -> Object:
+    return crd["status"].get("acceptedNames") or {}
+
+
+def _spelled(names: Object, field: str) -> list[str]:
+    found = names.get(field) or []
+    return found if isinstance(found, list) else [found]
+
+
+def _claim_names(crd: Object, of_others: list[Object]) -> tuple[Object, Condition]:
+    """A name that is taken stays as it was accepted before. Of several conflicts the last is told."""
+    wanted, before = crd["spec"]["names"], accepted_names(crd)
+    outcome = Condition("NamesAccepted", True, "NoConflicts", "no conflicts found")
+    accepted: Object = {}
+    for pool in _NAME_POOLS:
+        used = {name for names in of_others for field in pool for name in _spelled(names, field)}
+        for field in pool:
+            taken = [name for name in _spelled(wanted, field) if name in used and name not in _spelled(before, field)]
+            accepted[field] = (before if taken else wanted).get(field, "")
+            if taken:
+                message = keywords.listed(f'"{name}" is already in use' for name in taken)
+                outcome = Condition("NamesAccepted", False, f"{field[0].upper()}{field[1:]}Conflict", message)
+    accepted["categories"] = wanted.get("categories")
+    return {field: value for field, value in accepted.items() if value or field in ("plural", "kind")}, outcome
+
+
+def _established(crd: Object, has_names: bool) -> Condition:
+    if not has_names:
+        return Condition("Established", False, "NotAccepted", "not all names are accepted")
+    if authorities.fault(crd):
+        return Condition("Established", False, "InvalidCABundle", "The conversion webhook CABundle is invalid")
+    return Condition("Established", True, "InitialNamesAccepted", "the initial names have been accepted")
+
+
+def _non_structural(crd: Object) -> Condition:
+    """Such a definition cannot be created any more; the etcd of a cluster from the days of v1beta1 may hold one."""
+
+    def violations() -> Iterator[field_errors.FieldError]:
+        yield field_errors.invalid("spec.preserveUnknownFields", True, "must be false")
+        for index, version in enumerate(crd["spec"]["versions"]):
+            if (schema := keywords.of_version(version)) is not None:
+                yield from structure.violations(schema, f"spec.versions[{index}].schema.openAPIV3Schema")
+
+    return Condition("NonStructuralSchema", True, "Violations", keywords.listed(violations()))
+
+
+def approval(crd: Object) -> Condition | None:
+    """Groups of the Kubernetes project say where they were reviewed. None for all others."""
+    if not f".{crd['spec'].get('group', '')}".endswith((".k8s.io", ".kubernetes.io")):
+        return None
+    said = meta.annotations(crd).get(APPROVAL_ANNOTATION, "")
+    demand = f'protected groups must have approval annotation "{APPROVAL_ANNOTATION}"'
+    if not said:
+        state, message = "Missing", f"{demand}, {_APPROVAL_POLICY}"
+    elif said.startswith("unapproved"):
+        state, message = "Unapproved", f"not approved: {field_errors.show(said)}"
+    elif re.match(r"[a-zA-Z][a-zA-Z0-9+.-]*://[^/\s?]+($|[/?])", said):
+        state, message = "Approved", f"approved in {said}"
+    else:
+        state, message = "Invalid", f'{demand} with either a URL or a reason starting with "unapproved", {_APPROVAL_POLICY}'
+    return Condition("KubernetesAPIApprovalPolicyConformant", state == "Approved", f"{state}Annotation", message)

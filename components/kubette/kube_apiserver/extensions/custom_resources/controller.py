@@ -1,0 +1,149 @@
+"""Writes the status of CustomResourceDefinitions, and deletes the objects of those that are to go (upstream's naming, establishing and finalizing controllers).
+
+Every API server runs it. They agree on who gets a contested name: each decides in the order of etcd's revisions, and writes with a precondition.
+"""
+
+import asyncio
+from typing import Any
+
+from kubette.apimachinery import meta, status
+from kubette.apimachinery.status import ApiError
+from kubette.apimachinery.validation import copy
+from kubette.component_base import logs
+from kubette.kube_apiserver.bootstrap.loopback import Loopback
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.core import Core
+from kubette.kube_apiserver.extensions.custom_resources import conditions, keywords
+from kubette.kube_apiserver.extensions.custom_resources.conditions import CLEANUP_FINALIZER, Condition
+from kubette.kube_apiserver.extensions.custom_resources.serving import GROUP, RESOURCE, RESYNC_S, Serving
+from kubette.stdx.tasks import Scope
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+RETRY_S = 1.0
+RETRY_S_MAX = 16.0
+DELETES_AT_ONCE = 16
+
+
+class Controller:
+    def __init__(self, core: Core, serving: Serving) -> None:
+        self._core, self._serving = core, serving
+        self._loopback = Loopback(core)
+        self._cacher = serving.store.cacher
+        self._settled: dict[str, int] = {}  # the revision at which a definition had all its names and needed nothing
+
+    async def run(self) -> None:
+        """Also keeps `serving` going. Raises ApiError."""
+        async with Scope() as scope:
+            scope.start(self._serving.run(), "crd-serving")
+            scope.start(self._follow(scope), "crd-conditions")
+            await scope.wait()
+
+    async def _follow(self, scope: Scope) -> None:
+        finalizing: set[str] = set()
+        cacher = self._cacher
+        while True:
+            await self._serving.store.wait_ready()
+            position, incarnation, pause_s = cacher.end, cacher.incarnation, RESYNC_S
+            self._settled = {name: revision for name, revision in self._settled.items() if name in cacher.items}
+            for found in sorted(cacher.items.values(), key=lambda one: one.revision):
+                if self._settled.get(found.name) != found.revision and not await self._settle(found.name):
+                    pause_s = RETRY_S
+                if found.name not in finalizing and self._to_finalize(found.name):
+                    finalizing.add(found.name)
+                    scope.start(self._finalize(found.name, finalizing), "crd-finalizer")
+            if incarnation == cacher.incarnation:
+                await cacher.wait_changed(position, asyncio.get_running_loop().time() + pause_s)
+
+    async def _settle(self, name: str) -> bool:
+        """False if it has to be tried again."""
+        found = self._cacher.items.get(name)
+        if found is None:
+            return True
+        crd = found.shared()
+        group = [one.shared() for key, one in self._cacher.items.items() if key != name and key.partition(".")[2] == crd["spec"]["group"]]
+        planned = conditions.plan_status(crd, group, self._core.now())
+        if planned != crd["status"]:
+            return await self._write({**crd, "status": planned})
+        if meta.is_condition_true(crd, "NamesAccepted"):
+            self._settled[name] = found.revision
+        return True
+
+    async def _write(self, crd: Object) -> bool:
+        """Afterwards the cache has this write, or the one that was faster: the next decision counts on it."""
+        is_written = False
+        try:
+            await self._loopback.update(GROUP, RESOURCE, crd, "status")
+            is_written = True
+        except ApiError as error:
+            if not (status.is_conflict(error) or status.is_not_found(error)):
+                log.error("Failed to update the status of a custom resource definition", err=error, name=meta.name(crd))
+        await self._serving.catch_up()
+        return is_written
+
+    def _to_finalize(self, name: str) -> Object | None:
+        found = self._cacher.items.get(name)
+        crd = found.shared() if found is not None else {}
+        return crd if meta.is_being_deleted(crd) and CLEANUP_FINALIZER in meta.finalizers(crd) else None
+
+    async def _finalize(self, name: str, finalizing: set[str]) -> None:
+        pause_s = RETRY_S
+        while True:
+            await self._serving.catch_up()
+            if (crd := self._to_finalize(name)) is None:
+                finalizing.discard(name)
+                return
+            outcome = await self._empty(crd)
+            if not await self._report(crd, outcome) or outcome.reason == "InstanceDeletionFailed":
+                await asyncio.sleep(pause_s)
+                pause_s = min(2 * pause_s, RETRY_S_MAX)
+
+    async def _empty(self, crd: Object) -> Condition:
+        """One step towards a definition without objects; answers how things stand."""
+        versions = self._serving.versions.get(meta.name(crd))
+        if versions is None:
+            return conditions.OVERLAPPING if self._serving.overlaps(crd) else conditions.NEVER_ESTABLISHED
+        if (meta.condition(crd, "Terminating") or {}).get("reason") == conditions.DELETION_PENDING.reason:
+            return conditions.DELETION_IN_PROGRESS
+        store = versions.storage.store
+        assert store is not None
+        try:
+            await store.consistent()
+        except ApiError as error:
+            return conditions.deletion_failed(error.message)
+        if not store.cacher.items:
+            return conditions.DELETION_COMPLETED
+        position = store.cacher.end
+        left = [found.shared() for found in store.cacher.items.values() if not meta.is_being_deleted(found.shared())]
+        if refusals := await self._delete(versions.storage, left):
+            return conditions.deletion_failed(keywords.listed(refusals))
+        await store.cacher.wait_changed(position, asyncio.get_running_loop().time() + RETRY_S_MAX)
+        return conditions.DELETION_IN_PROGRESS
+
+    async def _delete(self, definition: Definition, objects: list[Object]) -> list[str]:
+        """Answers the first refusals. By UID, so that a server which is late takes nothing from a definition made anew under the same name."""
+        refusals: list[str] = []
+        pending = iter(objects)
+
+        async def work() -> None:
+            for obj in pending:
+                try:
+                    await self._loopback.delete_object(definition, obj)
+                except ApiError as error:
+                    refusals.append(error.message)
+
+        await asyncio.gather(*(work() for _ in range(DELETES_AT_ONCE)))
+        return sorted(set(refusals))[:DELETES_AT_ONCE]
+
+    async def _report(self, decided_on: Object, outcome: Condition) -> bool:
+        """The finalizer goes with the condition that ends the deletion."""
+        crd = self._to_finalize(meta.name(decided_on))
+        if crd is None or meta.uid(crd) != meta.uid(decided_on):
+            return True
+        changed = {**crd, "metadata": dict(crd["metadata"]), "status": copy(crd["status"])}
+        conditions.put(changed["status"], outcome, self._core.now())
+        if not outcome.holds:
+            changed["metadata"]["finalizers"] = [one for one in meta.finalizers(crd) if one != CLEANUP_FINALIZER]
+        return changed == crd or await self._write(changed)

@@ -1,0 +1,122 @@
+"""Between the versions of a custom resource.
+
+Its store and its watch cache hold objects as they were written, each in the storage version of its day. They are pruned, defaulted and converted when
+they are read, once for each version and revision. So a webhook that is down fails the requests that need it, and nothing else.
+"""
+
+import asyncio
+import uuid
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.status import ApiError
+from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.extensions.custom_resources import keywords, reviews
+from kubette.kube_apiserver.extensions.custom_resources.decoding import Decoder
+from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, WebhookError
+from kubette.kube_apiserver.storage.record import Record
+
+Object = dict[str, Any]
+
+BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no body above a megabyte
+
+
+class Converter:
+    """Of one generation of a definition. `decoders` are by apiVersion."""
+
+    def __init__(self, crd: Object, decoders: Mapping[str, Decoder], webhooks: WebhookClient) -> None:
+        self.generation = meta.generation(crd)
+        self._decoders, self._client = decoders, webhooks
+        self._webhook: Object | None = crd["spec"].get("conversion", {}).get("webhook")
+
+    async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
+        """Objects of etcd, which are changed. Their defaults are those of the version that they lay in."""
+        for obj in objects:
+            decoder = self._decoders.get(obj.get("apiVersion", ""))
+            if decoder is None:
+                raise ApiError(500, "", f"request to convert CR from an invalid group/version: {obj.get('apiVersion', '')}")
+            decoder.prune(obj)
+            decoder.default(obj)
+        return await self.converted(objects, api_version)
+
+    async def converted(self, objects: list[Object], api_version: str) -> list[Object]:
+        """The arguments are left alone. Raises ApiError."""
+        others = [obj for obj in objects if obj["apiVersion"] != api_version]
+        if not others:
+            return objects
+        if self._webhook is None:
+            made = [copy(obj) | {"apiVersion": api_version} for obj in others]
+        else:
+            made = await self._ask(self._webhook, others, api_version)
+        for obj in made:
+            self._decoders[api_version].prune(obj)
+        in_order = iter(made)
+        return [obj if obj["apiVersion"] == api_version else next(in_order) for obj in objects]
+
+    async def _ask(self, webhook: Object, objects: list[Object], api_version: str) -> list[Object]:
+        review = reviews.request(webhook["conversionReviewVersions"], str(uuid.uuid4()), objects, api_version)
+        try:
+            return reviews.converted(review, await self._client.post(webhook["clientConfig"], review))
+        except WebhookError as error:
+            why = f"failed: {error}"
+        except reviews.BadAnswer as error:
+            why = str(error)
+        raise ApiError(500, "", f"conversion webhook for {reviews.type_of(objects[0])} {why}")
+
+
+class VersionCodec:
+    """`catalogue.definition.Codec`."""
+
+    def __init__(self, converter: Converter, api_version: str, storage_version: str) -> None:
+        self._converter, self._api_version, self._storage_version = converter, api_version, storage_version
+        self._under_way: dict[Record, asyncio.Event] = {}
+
+    async def convert(self, obj: Object, api_version: str) -> Object:
+        return (await self._converter.converted([obj], api_version))[0]
+
+    async def from_storage(self, obj: Object) -> Object:
+        return (await self._converter.loaded([obj], self._api_version))[0]
+
+    async def to_storage(self, obj: Object) -> Object:
+        return await self.convert(obj, self._storage_version)
+
+    async def read(self, records: Sequence[Record]) -> list[Record]:
+        out: list[Record] = []
+        while len(out) < len(records):
+            stored = records[len(out)]
+            if (kept := self._kept(stored)) is not None:
+                out.append(kept)
+            elif stored in self._under_way:
+                await self._under_way[stored].wait()  # a hundred watchers of one change ask the webhook once
+            else:
+                await self._make(self._batch(records[len(out) :]))
+        return out
+
+    def _kept(self, stored: Record) -> Record | None:
+        kept = stored.versions.get(self._api_version) if stored.versions else None
+        return kept[1] if kept is not None and kept[0] == self._converter.generation else None
+
+    def _batch(self, records: Sequence[Record]) -> list[Record]:
+        batch: list[Record] = []
+        size = 0
+        for stored in records:
+            if self._kept(stored) is None and stored not in self._under_way:
+                size += len(stored.data)
+                if batch and size > BATCH_BYTES:
+                    break
+                batch.append(stored)
+        return batch
+
+    async def _make(self, batch: list[Record]) -> None:
+        done = asyncio.Event()
+        self._under_way |= dict.fromkeys(batch, done)
+        try:
+            objects = await self._converter.loaded([stored.object() for stored in batch], self._api_version)
+            for stored, obj in zip(batch, objects, strict=True):
+                served = Record(stored.key, stored.revision, keywords.canonical(obj))
+                stored.versions = {**(stored.versions or {}), self._api_version: (self._converter.generation, served)}
+        finally:
+            for stored in batch:
+                self._under_way.pop(stored, None)
+            done.set()

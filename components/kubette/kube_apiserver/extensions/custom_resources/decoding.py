@@ -1,0 +1,133 @@
+"""Pure: what a schema makes of an object that comes in, from a client or from etcd: unknown fields go, metadata is typed, defaults are filled in."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, go_values, validation
+from kubette.apimachinery.field_errors import child
+from kubette.apimachinery.schema import Schema
+from kubette.kube_apiserver.extensions.custom_resources import keywords
+from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, META_FIELDS, PRESERVE, Node
+
+Object = dict[str, Any]
+
+_INT64_END = 2**63
+_ANYTHING: Node = {PRESERVE: True}
+
+
+class Pruning:
+    """One walk. `unknown` are the paths of what it dropped, `resources` the embedded ones that it came across."""
+
+    def __init__(self) -> None:
+        self.unknown: list[str] = []
+        self.resources: list[tuple[Object, str]] = []
+
+    def value(self, value: Any, node: Node, path: str, keeps: bool = False) -> Any:
+        """The value, changed in place if it is a list or a map. `keeps`: a list that preserves unknown fields does so for its items."""
+        form = type(value)
+        if form is dict:
+            if EMBEDDED in node:
+                self.resources.append((value, path))
+            self.fields(value, node, path, keeps, EMBEDDED in node)
+        elif form is list:
+            items = keywords.single(node, "items") or {}
+            for index, item in enumerate(value):
+                value[index] = self.value(item, items, f"{path}[{index}]", keeps or PRESERVE in node)
+        elif form is float and value.is_integer() and abs(value) < _INT64_END:
+            return int(value)  # Go writes 2.0 as 2
+        elif form is int and not -_INT64_END <= value < _INT64_END:
+            return float(value)
+        return value
+
+    def fields(self, obj: Object, node: Node, path: str, keeps: bool, is_resource: bool) -> None:
+        for name, value in list(obj.items()):
+            if is_resource and name in META_FIELDS:
+                continue
+            below = keywords.member(node, name)
+            if below is None:
+                if "additionalProperties" in node:
+                    below = {}
+                elif keeps or PRESERVE in node:
+                    below = _ANYTHING
+                else:
+                    self.unknown.append(child(path, name))
+                    del obj[name]
+                    continue
+            elif value is None and "nullable" not in below and "default" not in below:
+                del obj[name]
+                continue
+            if type(value) is not str:
+                obj[name] = self.value(value, below, child(path, name))
+
+
+def fill_defaults(value: Any, node: Node) -> Any:
+    """The value with its defaults, changed in place if it is a list or a map. A null that may not be one counts as absent."""
+    if value is None and "nullable" not in node:
+        value = validation.copy(node.get("default"))
+    if type(value) is dict:
+        for name, field in node.get("properties", {}).items():
+            if "default" in field and name not in value:
+                value[name] = validation.copy(field["default"])
+        for name, item in value.items():
+            if type(item) is not str and (below := keywords.member(node, name)) is not None:
+                value[name] = fill_defaults(item, below)
+    elif type(value) is list and (below := keywords.single(node, "items")) is not None:
+        value[:] = [fill_defaults(item, below) for item in value]
+    return value
+
+
+def type_metadata(resource: Object, object_meta: Schema, path: str) -> list[str]:
+    """Answers the paths of unknown fields. Raises DecodeError."""
+    if "metadata" not in resource:
+        return []
+    if resource["metadata"] is None:
+        resource["metadata"] = {}
+    if not isinstance(resource["metadata"], dict):
+        raise validation.DecodeError(f"json: cannot unmarshal {go_values.kind(resource['metadata'])} into Go value of type v1.ObjectMeta")
+    return [child(path, f"metadata.{name}") for name in validation.conform(resource["metadata"], object_meta)]
+
+
+def type_embedded(resource: Object, object_meta: Schema, path: str, unknown: list[str]) -> field_errors.FieldError | None:
+    """The first of its three fields that is of another type than in every resource."""
+    for name in ("apiVersion", "kind"):
+        if not isinstance(resource.get(name, ""), str):
+            return field_errors.invalid(child(path, name), resource[name], "must be a string")
+    try:
+        unknown += type_metadata(resource, object_meta, path)
+    except validation.DecodeError as error:
+        return field_errors.invalid(child(path, "metadata"), resource["metadata"], str(error))
+    return None
+
+
+class Decoder:
+    """Of one version. `prunes` is false for a definition with `spec.preserveUnknownFields`, which only an old cluster's etcd can hold."""
+
+    def __init__(self, schema: Node, object_meta: Schema, prunes: bool = True) -> None:
+        self._schema, self._object_meta = schema, object_meta
+        self._kept = schema if prunes else _ANYTHING
+        self._has_defaults = any("default" in node for node in keywords.every(schema))
+
+    def conform(self, obj: Object) -> list[str]:
+        """An object of a client. Answers the paths of unknown fields; raises DecodeError."""
+        unknown = type_metadata(obj, self._object_meta, "")
+        pruning = self._pruned(obj)
+        unknown += sorted(pruning.unknown)
+        for resource, path in pruning.resources:
+            if error := type_embedded(resource, self._object_meta, path, unknown):
+                raise validation.DecodeError(str(error))
+        self.default(obj)
+        return unknown[: validation.UNKNOWN_FIELDS_MAX]
+
+    def prune(self, obj: Object) -> None:
+        """An object of etcd or of a conversion. It may be older than the schema, and must stay readable: what cannot be typed goes."""
+        for resource, _ in self._pruned(obj).resources:
+            while error := type_embedded(resource, self._object_meta, "", []):
+                del resource[error.field]
+
+    def default(self, obj: Object) -> None:
+        if self._has_defaults:
+            fill_defaults(obj, self._schema)
+
+    def _pruned(self, obj: Object) -> Pruning:
+        pruning = Pruning()
+        pruning.fields(obj, self._kept, "", keeps=False, is_resource=True)
+        return pruning

@@ -1,0 +1,99 @@
+"""What a CustomResourceDefinition adds to the catalogue: a definition for each of its versions, all over one store."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any, NamedTuple
+
+from kubette.api.kinds import Kind, Subresource
+from kubette.apimachinery import gvk, meta
+from kubette.apimachinery.schema import Schema
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.catalogue.openapi import Published
+from kubette.kube_apiserver.extensions.custom_resources import conditions, keywords, merging, published
+from kubette.kube_apiserver.extensions.custom_resources.conversion import Converter, VersionCodec
+from kubette.kube_apiserver.extensions.custom_resources.decoding import Decoder
+from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
+from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
+from kubette.kube_apiserver.storage.store import Store
+
+Object = dict[str, Any]
+
+_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")  # in the order of upstream's discovery
+_SUBRESOURCES = (Subresource("status"), Subresource("scale", group="autoscaling", version="v1", kind="Scale"))
+_FREE = {"type": "object", keywords.PRESERVE: True}
+
+
+class Versions(NamedTuple):
+    """`storage` need not be served; objects are deleted through it all the same."""
+
+    stamp: str
+    served: tuple[Definition, ...]
+    storage: Definition
+
+    def terminating(self) -> "Versions":
+        """The same, but for new objects: watches go on, and see the last one go."""
+        served = (one if one.kind.is_terminating else replace(one, kind=replace(one.kind, is_terminating=True)) for one in self.served)
+        return self._replace(served=tuple(served))
+
+
+def stamp_of(crd: Object) -> str:
+    """Changes when the definitions do."""
+    return f"{meta.uid(crd)} {meta.generation(crd)} {sorted(conditions.accepted_names(crd).items())}"
+
+
+def storage_prefix(crd: Object) -> str:
+    return f"/registry/{crd['spec']['group']}/{crd['spec']['names']['plural']}"
+
+
+def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind], Store], webhooks: WebhookClient) -> Versions:
+    """Of a valid definition whose names are accepted."""
+    spec, stamp = crd["spec"], stamp_of(crd)
+    storage = next(version for version in spec["versions"] if version.get("storage"))
+    stored = _kind(crd, storage, storage["name"])
+    store = store_of(stored)
+    prunes = not spec.get("preserveUnknownFields")
+    decoders = {f"{spec['group']}/{one['name']}": Decoder(keywords.of_version(one) or _FREE, object_meta, prunes) for one in spec["versions"]}
+    converter = Converter(crd, decoders, webhooks)
+
+    def define(version: Object) -> Definition:
+        kind, schema = _kind(crd, version, storage["name"]), keywords.of_version(version) or _FREE
+        strategy = CustomStrategy(kind, version, schema, minor)
+        structure = schema if prunes else _FREE
+        merged = merging.resource_schema(structure, object_meta)
+        merged.conform = decoders[kind.api_version].conform
+        codec = VersionCodec(converter, kind.api_version, stored.api_version)
+        shown = Published(stamp, partial(published.schemas, kind, structure, strategy.selectable))
+        return Definition(kind, kind, merged, strategy, store, minor, _deprecation(kind, version, spec["versions"]), codec, shown)
+
+    served = {version["name"]: define(version) for version in spec["versions"] if version.get("served")}
+    return Versions(stamp, tuple(served.values()), served.get(storage["name"]) or define(storage))
+
+
+def _kind(crd: Object, version: Object, storage_version: str) -> Kind:
+    spec, names = crd["spec"], conditions.accepted_names(crd)
+    return Kind(
+        group=spec["group"],
+        version=version["name"],
+        kind=names.get("kind") or spec["names"]["kind"],
+        resource=spec["names"]["plural"],
+        singular=names.get("singular", ""),
+        namespaced=spec["scope"] == "Namespaced",
+        storage_prefix=storage_prefix(crd),
+        short_names=tuple(names.get("shortNames", ())),
+        categories=tuple(names.get("categories", ())),
+        verbs=_VERBS,
+        subresources=tuple(one for one in _SUBRESOURCES if one.name in version.get("subresources", ())),
+        stored_group=spec["group"],
+        stored_version=storage_version,
+        is_custom=True,
+        custom_list_kind=names.get("listKind", ""),
+    )
+
+
+def _deprecation(kind: Kind, version: Object, versions: list[Object]) -> str:
+    if not version.get("deprecated"):
+        return ""
+    best = max([kind.version, *(one["name"] for one in versions if one.get("served") and not one.get("deprecated"))], key=gvk.version_priority)
+    advice = f"; use {kind.group}/{best} {kind.kind}" if best != kind.version else ""
+    return version.get("deprecationWarning") or f"{kind.api_version} {kind.kind} is deprecated{advice}"

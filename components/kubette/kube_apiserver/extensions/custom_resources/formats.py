@@ -1,0 +1,148 @@
+"""Pure: the formats of strings that are checked (kube-openapi's strfmt). Any other `format` is a note for people."""
+
+import datetime
+import ipaddress
+import re
+import unicodedata
+from collections.abc import Callable
+
+from kubette.apimachinery import names
+
+Check = Callable[[str], bool]
+
+# A release checks only what the one before it knows, so that it can be rolled back to that.
+_NAMES_SINCE = 35
+
+
+def _like(pattern: str) -> Check:
+    return lambda text: re.fullmatch(pattern, text, re.ASCII) is not None
+
+
+def _uuid(version: str = "[0-9a-f]", variant: str = "[0-9a-f]") -> Check:
+    return _like("(?i)h{8}-?h{4}-?Vh{3}-?Wh{3}-?h{12}".replace("h", "[0-9a-f]").replace("V", version).replace("W", variant))
+
+
+def _date(text: str) -> bool:
+    if not _like(r"\d{4}-\d\d-\d\d")(text):
+        return False
+    try:
+        datetime.date(2000 + int(text[:4]) % 400, int(text[5:7]), int(text[8:]))  # Python has no year 0; the calendar repeats itself
+    except ValueError:
+        return False
+    return True
+
+
+def _date_time(text: str) -> bool:
+    day, _, time = text.lower().partition("t")
+    return _date(day) and _like(r"([01]\d|2[0-3]):[0-5]\d:[0-5]\d(.\d+)?(z|[+-]\d\d:\d\d)")(time)
+
+
+def _duration(text: str) -> bool:
+    """Go's, or anywhere in the text a number with a unit."""
+    unit = r"(?:ns|[uµμ]s|ms|[smhdw]|hr|wk)(?![a-zµ])|nano|micro|milli|sec|min|hour|day|week"
+    return text in ("0", "+0", "-0") or re.search(rf"[0-9]\.?\s*(?:{unit})", text.lower()) is not None
+
+
+def _address_bits(text: str) -> int:
+    """0 for what is no address."""
+    try:
+        return 0 if "%" in text else ipaddress.ip_address(text).max_prefixlen
+    except ValueError:
+        return 0
+
+
+def _without_leading_zeros(text: str) -> str:
+    return re.sub(r"\b0+(?=\d)", "", text)
+
+
+def _cidr(text: str) -> bool:
+    address, _, length = _without_leading_zeros(text).partition("/")
+    bits = _address_bits(address)
+    return bool(bits) and _like(r"\d{1,3}")(length) and int(length) <= bits
+
+
+def _mac(text: str) -> bool:
+    return any(
+        len(groups := text.split(separator)) * digits in (12, 16, 40) and all(map(_like(f"[0-9a-fA-F]{{{digits}}}"), groups))
+        for separator, digits in ((":", 2), ("-", 2), (".", 4))
+    )
+
+
+def _hostname(text: str) -> bool:
+    """Letters of every script count, and symbols as digits do. A name without dots may have one hyphen, as its second character."""
+    if len(text.encode()) > 255 or any(len(label.encode()) > 63 for label in text.split(".")):
+        return False
+    plain = "".join({"L": "a", "S": "0"}.get(unicodedata.category(char)[0], char) for char in text)
+    return _like(r"[a\d]-?[a\d]*|([a\d]([a\d-]*[a\d])?\.)+aa+")(plain)
+
+
+def _email(text: str) -> bool:
+    """RFC 5322 §3.4, with a display name or without."""
+    atom = r'[^\x00-\x20\x7f()<>\[\]:;@\\,."]++'
+    dotted = rf"{atom}(?:\.{atom})*+"
+    address = rf'(?:{dotted}|"(?:[^"\\]|\\.)++")@(?:{dotted}|\[[\da-fA-F.:]++\])'
+    return _like(rf"(?:{address}|[^<>@]*+<{address}>)(?: *+\([^()]*+\))?")(text.strip(" \t"))
+
+
+def _uri(text: str) -> bool:
+    """What may stand in the first line of a request: with a scheme, or an absolute path."""
+    before_query = text.partition("?")[0]
+    if re.search(r"[\x00-\x1f\x7f]", text) or re.search(r"%(?![0-9a-fA-F]{2})", before_query):
+        return False
+    begin = re.match(r"[a-zA-Z][a-zA-Z0-9+.-]*:(?://([^/]*))?", before_query)
+    if begin is None:
+        return text == "*" or text.startswith("/")
+    return _like(r"(\[[^\]]*\]|[^ :\[#\\^`{|}]*)(:\d*)?")((begin[1] or "").rpartition("@")[2])
+
+
+def _isbn10(text: str) -> bool:
+    digits = re.sub(r"[\s-]", "", text)
+    return _like(r"\d{9}[\dX]")(digits) and sum(place * "0123456789X".index(one) for place, one in enumerate(digits, 1)) % 11 == 0
+
+
+def _isbn13(text: str) -> bool:
+    digits = re.sub(r"[\s-]", "", text)
+    return _like(r"\d{13}")(digits) and (sum(map(int, digits[::2])) + 3 * sum(map(int, digits[1::2]))) % 10 == 0
+
+
+def _credit_card(text: str) -> bool:
+    digits = re.sub(r"[^0-9]", "", text)
+    beginnings = {13: "4", 14: "30[0-5]|3[68]", 15: "3[47]|2131|1800", 16: "4|5[1-5]|6011|65|35"}.get(len(digits))
+    if beginnings is None or not re.match(beginnings, digits):
+        return False
+    return (sum(map(int, digits[::-2])) + sum(sum(divmod(2 * int(one), 10)) for one in digits[-2::-2])) % 10 == 0  # Luhn's sum
+
+
+_CHECKS: dict[str, Check] = {
+    "bsonobjectid": _like("[0-9a-fA-F]{24}"),
+    "byte": lambda text: len(text) % 4 == 0 and _like("[A-Za-z0-9+/]+={0,2}")(text),
+    "cidr": _cidr,
+    "creditcard": _credit_card,
+    "date": _date,
+    "datetime": _date_time,
+    "duration": _duration,
+    "email": _email,
+    "hexcolor": _like("#?([0-9a-fA-F]{3}){1,2}"),
+    "hostname": _hostname,
+    "ipv4": lambda text: "." in text and bool(_address_bits(_without_leading_zeros(text))),
+    "ipv6": lambda text: ":" in text and bool(_address_bits(text)),
+    "isbn": lambda text: _isbn10(text) or _isbn13(text),
+    "isbn10": _isbn10,
+    "isbn13": _isbn13,
+    "k8slongname": lambda text: not names.dns1123_subdomain(text),
+    "k8sshortname": lambda text: not names.dns1123_label(text),
+    "mac": _mac,
+    "password": lambda text: True,
+    "rgbcolor": _like(r"rgb\(N,N,N\)".replace("N", r"\s*([1-9]?\d|1\d\d|2[0-4]\d|25[0-5])\s*")),
+    "ssn": _like(r"\d{3}[- ]\d\d[- ]\d{4}"),
+    "uri": _uri,
+    "uuid": _uuid(),
+    "uuid3": _uuid("3"),
+    "uuid4": _uuid("4", "[89ab]"),
+    "uuid5": _uuid("5", "[89ab]"),
+}
+
+
+def check_of(name: str, minor: int) -> Check | None:
+    """None for a format that the release does not know. Hyphens in a name mean nothing."""
+    return None if name.startswith("k8s") and minor < _NAMES_SINCE else _CHECKS.get(name.replace("-", ""))

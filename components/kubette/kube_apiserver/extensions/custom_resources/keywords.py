@@ -1,0 +1,87 @@
+"""Pure: the words of a definition's schema, and the ways through one. A schema is the plain dict of `openAPIV3Schema`."""
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import orjson
+
+Node = dict[str, Any]
+
+EMBEDDED = "x-kubernetes-embedded-resource"
+INT_OR_STRING = "x-kubernetes-int-or-string"
+LIST_KEYS = "x-kubernetes-list-map-keys"
+LIST_TYPE = "x-kubernetes-list-type"
+MAP_TYPE = "x-kubernetes-map-type"
+PRESERVE = "x-kubernetes-preserve-unknown-fields"
+RULES = "x-kubernetes-validations"
+
+JUNCTORS = ("allOf", "oneOf", "anyOf")
+META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
+INTEGER_OR_STRING = [{"type": "integer"}, {"type": "string"}]
+NO_PATH = "<nil>"  # how Go prints the path of the whole object
+
+
+def of_version(version: Node) -> Node | None:
+    """The schema of an entry of `spec.versions`."""
+    schema: Node | None = (version.get("schema") or {}).get("openAPIV3Schema")
+    return schema
+
+
+def single(node: Node, keyword: str) -> Node | None:
+    """`items` may also be a list, `additionalProperties` a boolean."""
+    found = node.get(keyword)
+    return found if isinstance(found, dict) else None
+
+
+def member(node: Node, name: str) -> Node | None:
+    """The schema of a field or of a map's entry."""
+    found: Node | None = node["properties"].get(name) if "properties" in node else None
+    return found if found is not None else single(node, "additionalProperties")
+
+
+def parts(node: Node, path: str) -> Iterator[tuple[Node, str]]:
+    """The schemas of what a value consists of, with their paths."""
+    for name, below in node.get("properties", {}).items():
+        yield below, f"{path}.properties[{name}]"
+    for keyword in ("additionalProperties", "items"):
+        if (below := single(node, keyword)) is not None:
+            yield below, f"{path}.{keyword}"
+
+
+def alternatives(node: Node, path: str) -> Iterator[tuple[Node, str]]:
+    """The further schemas that the same value is measured by."""
+    if "not" in node:
+        yield node["not"], f"{path}.not"
+    for keyword in JUNCTORS:
+        for index, below in enumerate(node.get(keyword, ())):
+            yield below, f"{path}.{keyword}[{index}]"
+
+
+def every(root: Node) -> list[Node]:
+    """All nodes of a schema."""
+    found = [root]
+    for node in found:
+        for keyword, value in node.items():
+            if keyword == "properties":
+                found += value.values()
+            elif keyword in JUNCTORS:
+                found += value
+            elif keyword in ("items", "additionalProperties", "not") and isinstance(value, dict):
+                found.append(value)
+    return found
+
+
+def canonical(value: Any) -> bytes:
+    """As Go encodes maps. It also is a value's identity: to Python, `True` equals 1."""
+    return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
+
+
+def item_key(item: Any, node: Node) -> Node:
+    """What tells apart the items of a list of type map."""
+    return {name: item[name] for name in node[LIST_KEYS] if name in item} if isinstance(item, dict) else {}
+
+
+def listed(faults: Iterable[object]) -> str:
+    """Several faults in one sentence."""
+    texts = list(dict.fromkeys(map(str, faults)))
+    return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"

@@ -1,0 +1,111 @@
+"""Pure: the strategy of one version of a custom kind: what a built-in kind has in its file is read here from an entry of `spec.versions`."""
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from kubette.api.kinds import Kind
+from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.extensions.custom_resources import columns, keywords, markers, values
+from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
+from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
+from kubette.kube_apiserver.kinds.cells import Column
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+
+if TYPE_CHECKING:
+    from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+
+Object = dict[str, Any]
+
+# Rules count on types, presence and sizes: their cost was estimated by them.
+_BLOCKING = frozenset({"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"})
+_NOT_CHECKED = "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation"
+
+
+class CustomStrategy(Strategy):
+    """Defaults are not its business: they come with decoding."""
+
+    has_generation = True
+    allow_unconditional_update = False
+    qualified_finalizers = False
+
+    def __init__(self, kind: Kind, version: Object, schema: Node, minor: int) -> None:
+        super().__init__(kind)
+        self._schema, self.minor = schema, minor
+        self._columns = version.get("additionalPrinterColumns") or [columns.AGE]
+        self.selectable = tuple(field["jsonPath"].removeprefix(".") for field in version.get("selectableFields", ()))
+        self.initial_status = {} if kind.has_status() else None
+        scale = version.get("subresources", {}).get("scale")
+        self.scale = ScalePaths(scale["specReplicasPath"], scale["statusReplicasPath"], scale.get("labelSelectorPath", "")) if scale else None
+        # The rules that the object validated last breaks where it did not change. `warnings` follows validation without an await.
+        self._tolerated: list[str] = []
+
+    @cached_property
+    def _keywords(self) -> set[str]:
+        return {keyword for node in keywords.every(self._schema) for keyword in node}
+
+    @cached_property
+    def _rules(self) -> "Rules":
+        from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+
+        return Rules(self._schema, minor=self.minor)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        meta.metadata(obj)["generation"] = 1
+        if self.kind.has_status():
+            obj.pop("status", None)
+
+    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+        written = meta.metadata(obj)
+        for name in (obj.keys() | old.keys()) - {"status"}:
+            restore(obj, old, name)
+        obj["metadata"] = dict(old["metadata"])
+        restore(obj["metadata"], written, "managedFields")
+
+    def generation_changes(self, obj: Object, old: Object) -> bool:
+        return keywords.canonical({**obj, "metadata": None}) != keywords.canonical({**old, "metadata": None})
+
+    def validate(self, obj: Object) -> list[FieldError]:
+        errors = self._wrong_kind(obj) or self.validate_metadata(obj) + values.errors(obj, self._schema, self.minor)
+        return self._with_extensions(errors, obj, None)
+
+    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
+        errors = self._wrong_kind(obj) + object_meta.validate_update(obj, old)
+        if subresource != "status":
+            errors += values.errors(obj, self._schema, self.minor, old)
+        elif "status" in obj:
+            errors += values.errors(obj["status"], keywords.member(self._schema, "status") or {}, self.minor, old.get("status"), "status")
+        return self._with_extensions(errors, obj, old, subresource == "status")
+
+    def _wrong_kind(self, obj: Object) -> list[FieldError]:
+        return [] if obj.get("kind") == self.kind.kind else [field_errors.invalid("kind", obj.get("kind"), f"must be {self.kind.kind}")]
+
+    def _with_extensions(self, errors: list[FieldError], obj: Object, old: Object | None, of_status: bool = False) -> list[FieldError]:
+        self._tolerated = []
+        if self.scale is not None:
+            errors += self.scale.errors(obj, of_status)
+        if EMBEDDED in self._keywords and not of_status:
+            errors += markers.embedded(obj, self._schema)
+        if LIST_TYPE in self._keywords and (repeated := list(markers.duplicates(obj, self._schema))):
+            errors += [] if old is not None and any(markers.duplicates(old, self._schema)) else repeated
+        if RULES not in self._keywords:
+            return errors
+        if any(error.reason in _BLOCKING for error in errors):
+            return [*errors, field_errors.invalid(NO_PATH, None, _NOT_CHECKED)]
+        return errors + self._rules.validate(obj, old, warnings=self._tolerated)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        added = sorted(set(meta.finalizers(obj)) - set(meta.finalizers(old or {})))
+        return self._tolerated + [
+            f'metadata.finalizers: "{name}": prefer a domain-qualified finalizer name {"including a path (/) " if "." in name else ""}'
+            "to avoid accidental conflicts with other finalizer writers"
+            for name in added
+            if object_meta.unqualified_finalizer(name, "")
+        ]
+
+    def columns(self) -> list[Object]:
+        return [Column("Name").definition(), *map(columns.definition, self._columns)]
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        return [meta.name(obj), *(columns.cell(column, obj, now) for column in self._columns)]

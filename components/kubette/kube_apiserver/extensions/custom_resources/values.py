@@ -1,0 +1,194 @@
+"""Pure: a value measured by the keywords of OpenAPI, in the order and words of kube-openapi's validator.
+
+Ratcheting (KEP-4008): what an update leaves as it was is not measured, so a schema may become stricter than the objects are. The old value of a field is
+found by its name, that of a list's item by its keys; items of other lists have none.
+"""
+
+import decimal
+import math
+from typing import Any
+
+from kubette.apimachinery import field_errors
+from kubette.apimachinery.field_errors import FieldError, child, show
+from kubette.kube_apiserver.extensions.custom_resources import formats, keywords
+from kubette.kube_apiserver.extensions.custom_resources.keywords import INT_OR_STRING, LIST_TYPE, NO_PATH, Node, canonical
+
+ABSENT: Any = object()
+
+_TYPES = {str: "string", bool: "boolean", int: "integer", float: "number", list: "array", dict: "object", type(None): "null"}
+_COMBINING = frozenset({*keywords.JUNCTORS, "not"})
+
+
+class WrongType(FieldError):
+    """Reads as any invalid value; programs see another reason."""
+
+    @property
+    def reason(self) -> str:
+        return "FieldValueTypeInvalid"
+
+
+def errors(value: Any, node: Node, minor: int, old: Any = ABSENT, root: str = "") -> list[FieldError]:
+    """`root` is where the value stands: fields are named from the top, the sentences about them from the value."""
+    walk = _Walk(root, minor)
+    walk.check(value, node, "", old)
+    return list({str(error): error for error in walk.errors}.values())
+
+
+def pattern_of(text: str) -> Any:
+    """Compiled by RE2, as upstream's are: no pattern takes long. Raises ValueError."""
+    from kubette.kube_apiserver.extensions.cel import regex
+
+    return regex.compile_pattern(text)
+
+
+def _is_unchanged(value: Any, old: Any) -> bool:
+    return old is not ABSENT and value == old and canonical(value) == canonical(old)
+
+
+def _as_float(number: float) -> str:
+    """Go's `%v`."""
+    exact = decimal.Decimal(repr(number)).normalize()
+    if -4 <= exact.adjusted() < 6:
+        return f"{exact:f}"
+    return f"{exact.scaleb(-exact.adjusted()):f}e{exact.adjusted():+03d}"
+
+
+def _is_multiple(value: float, factor: float) -> bool:
+    if type(value) is int and type(factor) is int:
+        return value % factor == 0
+    times = value / factor
+    return math.isfinite(times) and math.isclose(times, round(times))
+
+
+class _Walk:
+    def __init__(self, root: str, minor: int) -> None:
+        self._root, self._minor = root, minor
+        self.errors: list[FieldError] = []
+        self.visited = 0
+
+    def _field(self, path: str) -> str:
+        return child(self._root, path) if path else self._root or NO_PATH
+
+    def _should(self, path: str, value: Any, what: str) -> None:
+        self.errors.append(field_errors.invalid(self._field(path), value, f"{path} in body should {what}"))
+
+    def _whole(self, text: str) -> None:
+        self.errors.append(field_errors.invalid(self._field(""), "", text))
+
+    def _wrong_type(self, path: str, wanted: str, found: str) -> None:
+        self.errors.append(WrongType("Invalid value", self._field(path), found, f"{path} in body must be of type {wanted}: {show(found)}"))
+
+    def check(self, value: Any, node: Node, path: str, old: Any = ABSENT) -> None:
+        if _is_unchanged(value, old):
+            return
+        self.visited += 1
+        form = _TYPES[type(value)]
+        if form != node.get("type"):
+            self._other_type(form, node, path)
+        if value is not None and not _COMBINING.isdisjoint(node):
+            self._combined(value, node, path)
+        if form == "string":
+            self._string(value, node, path)
+        elif form in ("integer", "number"):
+            self._number(value, node, path)
+        elif form == "array":
+            self._array(value, node, path, old)
+        if "enum" in node and (value is None or not any(value == one and (type(one) is bool) == (form == "boolean") for one in node["enum"])):
+            allowed = [one if isinstance(one, str) else canonical(one).decode() for one in node["enum"]]
+            self.errors.append(field_errors.not_supported(self._field(path), value, allowed))
+        if form == "object":
+            self._object(value, node, path, old if isinstance(old, dict) else {})
+
+    def _other_type(self, form: str, node: Node, path: str) -> None:
+        wanted = "integer,string" if INT_OR_STRING in node else node.get("type")
+        if not wanted or form in wanted or (form, wanted) == ("integer", "number") or (form == "null" and "nullable" in node):
+            return
+        if form not in ("null", "string", "array") and formats.check_of(node.get("format", ""), self._minor):
+            self._wrong_type(path, node["format"], {"integer": "int64", "number": "float64"}.get(form, ""))
+        else:
+            self._wrong_type(path, wanted, form)
+
+    def _tried(self, value: Any, nodes: list[Node], path: str) -> tuple[int, list["_Walk"]]:
+        """How many of the schemas the value fits, and the walk through each."""
+        walks = [_Walk(self._root, self._minor) for _ in nodes]
+        for walk, node in zip(walks, nodes, strict=True):
+            walk.check(value, node, path)
+        return sum(not walk.errors for walk in walks), walks
+
+    def _closest(self, walks: list["_Walk"]) -> None:
+        """Of alternatives that all failed, the one that got furthest was probably meant."""
+        closest = max(walks, key=lambda walk: walk.visited)
+        self.errors += closest.errors
+        self.visited += closest.visited
+
+    def _combined(self, value: Any, node: Node, path: str) -> None:
+        if "anyOf" in node:
+            fitting, walks = self._tried(value, node["anyOf"], path)
+            if not fitting:
+                self._whole(f"{show(path)} must validate at least one schema (anyOf)")
+                self._closest(walks)
+        if "oneOf" in node:
+            fitting, walks = self._tried(value, node["oneOf"], path)
+            if fitting != 1:
+                found = f"{fitting} valid alternatives" if fitting else "none valid"
+                self._whole(f"{show(path)} must validate one and only one schema (oneOf). Found {found}")
+            if not fitting:
+                self._closest(walks)
+        if "allOf" in node:
+            fitting, walks = self._tried(value, node["allOf"], path)
+            self.errors += [error for walk in walks for error in walk.errors]
+            if fitting < len(walks):
+                self._whole(f"{show(path)} must validate all the schemas (allOf)" + ("" if fitting else ". None validated"))
+        if "not" in node and self._tried(value, [node["not"]], path)[0]:
+            self._whole(f"{show(path)} must not validate the schema (not)")
+
+    def _string(self, value: str, node: Node, path: str) -> None:
+        if len(value) > node.get("maxLength", math.inf):
+            self.errors.append(field_errors.too_long(self._field(path), node["maxLength"]))
+        elif len(value) < node.get("minLength", 0):
+            self._should(path, value, f"be at least {node['minLength']} chars long")
+        elif "pattern" in node and not pattern_of(node["pattern"]).search(value):
+            self._should(path, value, f"match '{node['pattern']}'")
+        if "format" in node and (fits := formats.check_of(node["format"], self._minor)) and not fits(value):
+            self._wrong_type(path, node["format"], value)
+
+    def _number(self, value: float, node: Node, path: str) -> None:
+        if node.get("type") == "integer" and value % 1:
+            self._whole(f"Checked value must be of type integer (default format) in {path}")
+
+        def shown(limit: float) -> str:
+            return str(int(limit)) if type(value) is int and not limit % 1 else _as_float(limit)
+
+        if (factor := node.get("multipleOf")) is not None:
+            if factor <= 0:
+                why = f"factor MultipleOf declared for {path} must be positive: {shown(factor)}"
+                self.errors.append(field_errors.invalid(self._field(path), factor, why))
+            elif not _is_multiple(value, factor):
+                self._should(path, value, f"be a multiple of {shown(factor)}")
+        if (low := node.get("minimum")) is not None and (value < low or (value == low and "exclusiveMinimum" in node)):
+            self._should(path, value, f"be greater than {'' if 'exclusiveMinimum' in node else 'or equal to '}{shown(low)}")
+        if (high := node.get("maximum")) is not None and (value > high or (value == high and "exclusiveMaximum" in node)):
+            self._should(path, value, f"be less than {'' if 'exclusiveMaximum' in node else 'or equal to '}{shown(high)}")
+
+    def _array(self, value: list[Any], node: Node, path: str, old: Any) -> None:
+        if (items := keywords.single(node, "items")) is not None:
+            has_keys = node.get(LIST_TYPE) == "map" and isinstance(old, list)
+            former = {canonical(keywords.item_key(item, node)): item for item in old} if has_keys else {}
+            for index, item in enumerate(value):
+                self.check(item, items, f"{path}[{index}]", former.get(canonical(keywords.item_key(item, node)), ABSENT) if former else ABSENT)
+        self._size(len(value), node.get("minItems", 0), node.get("maxItems"), path, "items")
+
+    def _size(self, size: int, least: int, most: int | None, path: str, unit: str) -> None:
+        if size < least:
+            self._should(path, size, f"have at least {least} {unit}")
+        if most is not None and size > most:
+            self.errors.append(field_errors.too_many(self._field(path), size, most))
+
+    def _object(self, value: dict[str, Any], node: Node, path: str, old: dict[str, Any]) -> None:
+        self._size(len(value), node.get("minProperties", 0), node.get("maxProperties"), path, "properties")
+        for name, item in value.items():
+            if (below := keywords.member(node, name)) is not None:
+                self.check(item, below, child(path, name), old.get(name, ABSENT))
+            elif node.get("additionalProperties") is False:
+                self.errors.append(field_errors.invalid(self._field(path), name, f"{path}.{name} in body is a forbidden property"))
+        self.errors += [field_errors.required(self._field(child(path, name))) for name in node.get("required", ()) if name not in value]
