@@ -1,6 +1,1 @@
-"""Pure: the Common Expression Language as Kubernetes speaks it (apiserver's pkg/cel). Import its modules only once an expression exists.
-
-Google's cel-expr-python reads the text (`syntax`), RE2 matches (`regex`). Types (`checker`), the worst cost (`estimate`) and the run
-(`evaluation`) are ours: the API's verdicts depend on cel-go's units of cost, on types made of schemas and on comprehensions of two variables,
-which no library for Python has. `program` joins the steps; `schema_rules`, `admission` and `device_selectors` are what the API uses them for.
-"""
+"""Pure: what the API server uses CEL (`api.cel`) for. Import its modules only once an expression exists."""

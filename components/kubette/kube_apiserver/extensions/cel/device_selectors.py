@@ -1,13 +1,13 @@
 """Pure: whether an expression can select devices (resource.k8s.io's CELDeviceSelector)."""
 
+from kubette.api.cel import types
+from kubette.api.cel.checker import Environment, usable_minor
+from kubette.api.cel.estimate import worst_cost
+from kubette.api.cel.evaluation import COST_MAX
+from kubette.api.cel.program import Program, Unusable
+from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, too_long
-from kubette.kube_apiserver.extensions.cel import types
-from kubette.kube_apiserver.extensions.cel.checker import Environment, usable_minor
-from kubette.kube_apiserver.extensions.cel.estimate import worst_cost
-from kubette.kube_apiserver.extensions.cel.evaluation import COST_MAX
-from kubette.kube_apiserver.extensions.cel.program import Program, Unusable
-from kubette.kube_apiserver.extensions.cel.types import Type
 
 _BYTES_MAX = 10 * 1024
 _CONSUMABLE_CAPACITY_SINCE = 36

@@ -4,11 +4,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
+from kubette.api.cel.admission import Compiler, Expression
+from kubette.api.cel.types import BOOL, DYN
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
-from kubette.kube_apiserver.extensions.cel.admission import Compiler, Expression, Inputs, OutOfBudget, evaluate
-from kubette.kube_apiserver.extensions.cel.types import BOOL, DYN
+from kubette.kube_apiserver.extensions.cel.admission import Inputs, OutOfBudget, evaluate
 
 _COUNT_MAX = 64
 _BUDGET = 2_500_000

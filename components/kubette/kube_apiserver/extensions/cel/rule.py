@@ -4,13 +4,13 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from kubette.api.cel import schemas, types
+from kubette.api.cel.checker import Environment
+from kubette.api.cel.program import Program, Unusable
+from kubette.api.cel.schemas import Schema
+from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
-from kubette.kube_apiserver.extensions.cel import schemas, types
-from kubette.kube_apiserver.extensions.cel.checker import Environment
-from kubette.kube_apiserver.extensions.cel.program import Program, Unusable
-from kubette.kube_apiserver.extensions.cel.schemas import Schema
-from kubette.kube_apiserver.extensions.cel.types import Type
 
 KEYWORD = "x-kubernetes-validations"
 SELF_TYPE = "selfType0"  # upstream draws the number

@@ -5,16 +5,16 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from kubette.api.cel import schemas
+from kubette.api.cel.checker import usable_minor
+from kubette.api.cel.estimate import worst_cost
+from kubette.api.cel.library.overload import UNKNOWN
+from kubette.api.cel.program import Unusable
+from kubette.api.cel.schemas import Schema
+from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, Struct, forbidden, invalid, not_supported, required
-from kubette.kube_apiserver.extensions.cel import schemas
-from kubette.kube_apiserver.extensions.cel.checker import usable_minor
-from kubette.kube_apiserver.extensions.cel.estimate import worst_cost
-from kubette.kube_apiserver.extensions.cel.library.overload import UNKNOWN
-from kubette.kube_apiserver.extensions.cel.program import Unusable
 from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, SELF_TYPE, Rule, compile_condition, compile_message, field_path
-from kubette.kube_apiserver.extensions.cel.schemas import Schema
-from kubette.kube_apiserver.extensions.cel.types import Type
 
 _EXPRESSION_COST_MAX = 10_000_000
 _SCHEMA_COST_MAX = 100_000_000

@@ -9,15 +9,15 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from kubette.api.cel import schemas, types, values
+from kubette.api.cel.program import BUDGET, OUT_OF_BUDGET, Program, Unusable, as_message
+from kubette.api.cel.schemas import Schema
+from kubette.api.cel.values import NONE, CostExceeded, Optional
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, invalid
-from kubette.kube_apiserver.extensions.cel import schemas, types, values
-from kubette.kube_apiserver.extensions.cel.program import BUDGET, OUT_OF_BUDGET, Program, Unusable, as_message
 from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, SELF_TYPE, Rule, compile_condition, compile_message, field_path
 from kubette.kube_apiserver.extensions.cel.rule_checks import check_rules
-from kubette.kube_apiserver.extensions.cel.schemas import Schema
-from kubette.kube_apiserver.extensions.cel.values import NONE, CostExceeded, Optional
 
 __all__ = ["Rules", "check_rules"]
 

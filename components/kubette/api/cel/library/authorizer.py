@@ -8,16 +8,35 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar, TypeVar
 
+from kubette.api.cel.library.overload import LIST_COST, OBJECT_COST, by_size, overload, scan
+from kubette.api.cel.values import EvaluationError
 from kubette.apimachinery import names
-from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
-from kubette.kube_apiserver.extensions.cel.library.overload import LIST_COST, OBJECT_COST, by_size, overload, scan
-from kubette.kube_apiserver.extensions.cel.values import EvaluationError
 
-Answers = list[tuple[AuthzAttributes, Decision]]
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    group: str = ""
+    resource: str = ""
+    subresource: str = ""
+    namespace: str = ""
+    name: str = ""
+    path: str = ""
+    verb: str = ""
+    service_account: tuple[str, str] | None = None  # in place of the request's user
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    cel_type: ClassVar[str] = "kubernetes.authorization.Decision"
+    is_allowed: bool
+    reason: str
+
+
+Answers = dict[Question, Answer]
 
 
 class Unanswered(Exception):
-    def __init__(self, question: AuthzAttributes) -> None:
+    def __init__(self, question: Question) -> None:
         self.question = question
 
 
@@ -26,7 +45,7 @@ class Asking:
     """A question as far as it has been put."""
 
     cel_type: ClassVar[str] = "kubernetes.authorization.Authorizer"
-    question: AuthzAttributes
+    question: Question
     answers: Answers = field(compare=False)
 
 
@@ -40,12 +59,6 @@ class GroupCheck(Asking):
 
 class ResourceCheck(Asking):
     cel_type = "kubernetes.authorization.ResourceCheck"
-
-
-@dataclass(frozen=True, slots=True)
-class Answer:
-    cel_type: ClassVar[str] = "kubernetes.authorization.Decision"
-    decision: Decision
 
 
 Stage = TypeVar("Stage", bound=Asking)
@@ -63,30 +76,28 @@ def _service_account(asking: Asking, namespace: str, name: str) -> Asking:
         raise EvaluationError("Invalid service account name")
     if names.dns1123_label(namespace):
         raise EvaluationError("Invalid service account namespace")
-    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
-    return _further(Asking, asking, user=UserInfo(f"system:serviceaccount:{namespace}:{name}", groups=groups))
+    return _further(Asking, asking, service_account=(namespace, name))
 
 
 def _check(asking: Asking, verb: str) -> Answer:
     question = replace(asking.question, verb=verb)
-    for asked, decision in asking.answers:
-        if asked == question:
-            return Answer(decision)
-    raise Unanswered(question)
+    if question not in asking.answers:
+        raise Unanswered(question)
+    return asking.answers[question]
 
 
 _ROOT, _PATH, _GROUP, _RESOURCE, _ANSWER = Asking.cel_type, PathCheck.cel_type, GroupCheck.cel_type, ResourceCheck.cel_type, Answer.cel_type
 OVERLOADS = [
     overload(f".serviceAccount({_ROOT}, string, string) {_ROOT}", _service_account),
-    overload(f".path({_ROOT}, string) {_PATH}", lambda asking, path: _further(PathCheck, asking, path=path, is_resource=False)),
-    overload(f".group({_ROOT}, string) {_GROUP}", lambda asking, group: _further(GroupCheck, asking, group=group, version="*")),
+    overload(f".path({_ROOT}, string) {_PATH}", lambda asking, path: _further(PathCheck, asking, path=path)),
+    overload(f".group({_ROOT}, string) {_GROUP}", lambda asking, group: _further(GroupCheck, asking, group=group)),
     overload(f".resource({_GROUP}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, resource=name)),
     overload(f".subresource({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, subresource=name)),
     overload(f".namespace({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, namespace=name)),
     overload(f".name({_RESOURCE}, string) {_RESOURCE}", lambda asking, name: _further(ResourceCheck, asking, name=name)),
     *(overload(f".check({stage}, string) {_ANSWER}", _check, by_size(lambda *_: 350_000)) for stage in (_PATH, _RESOURCE)),
-    overload(f".allowed({_ANSWER}) bool", lambda answer: answer.decision.allowed),
-    overload(f".reason({_ANSWER}) string", lambda answer: answer.decision.reason),
+    overload(f".allowed({_ANSWER}) bool", lambda answer: answer.is_allowed),
+    overload(f".reason({_ANSWER}) string", lambda answer: answer.reason),
     # Upstream's errors are those of an authorizer that calls a webhook. Ours all decide from what is stored.
     overload(f".errored({_ANSWER}) bool", lambda _: False),
     overload(f".error({_ANSWER}) string", lambda _: ""),

@@ -5,10 +5,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kubette.api.cel.library import standard, strings, times, urls
+from kubette.api.cel.library.overload import Price, overload, scan, succeeds
+from kubette.api.cel.values import NONE, Optional
 from kubette.apimachinery import names
-from kubette.kube_apiserver.extensions.cel.library import standard, strings, times, urls
-from kubette.kube_apiserver.extensions.cel.library.overload import Price, overload, scan, succeeds
-from kubette.kube_apiserver.extensions.cel.values import NONE, Optional
 
 Check = Callable[[str], list[str]]
 

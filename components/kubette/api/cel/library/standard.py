@@ -6,10 +6,10 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from kubette.api.cel import values
+from kubette.api.cel.library.overload import UNKNOWN, Operand, Overload, Price, by_size, overload, reserve, scan
+from kubette.api.cel.values import NONE, EvaluationError, Optional, UnorderedList, checked_int, checked_uint, size_of
 from kubette.apimachinery import go_values
-from kubette.kube_apiserver.extensions.cel import values
-from kubette.kube_apiserver.extensions.cel.library.overload import UNKNOWN, Operand, Overload, Price, by_size, overload, reserve, scan
-from kubette.kube_apiserver.extensions.cel.values import NONE, EvaluationError, Optional, UnorderedList, checked_int, checked_uint, size_of
 
 _NUMBERS = ("int", "uint", "double")
 _TRUTHS = {**dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True), **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False)}

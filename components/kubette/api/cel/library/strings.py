@@ -3,10 +3,10 @@
 import math
 from typing import Any
 
+from kubette.api.cel.library.overload import COPY, SCAN, UNKNOWN, Operand, Price, by_size, overload, reserve, scan
+from kubette.api.cel.regex import compile_pattern
+from kubette.api.cel.values import EvaluationError, size_of
 from kubette.apimachinery import go_values
-from kubette.kube_apiserver.extensions.cel.library.overload import COPY, SCAN, UNKNOWN, Operand, Price, by_size, overload, reserve, scan
-from kubette.kube_apiserver.extensions.cel.regex import compile_pattern
-from kubette.kube_apiserver.extensions.cel.values import EvaluationError, size_of
 
 _ESCAPES = str.maketrans({letter: f"\\{name}" for letter, name in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)})
 

@@ -4,8 +4,8 @@ import re
 from dataclasses import dataclass
 from typing import ClassVar
 
-from kubette.kube_apiserver.extensions.cel.library.overload import SCAN, comparisons, overload, succeeds
-from kubette.kube_apiserver.extensions.cel.values import UINT_MAX, EvaluationError, quoted
+from kubette.api.cel.library.overload import SCAN, comparisons, overload, succeeds
+from kubette.api.cel.values import UINT_MAX, EvaluationError, quoted
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -5,9 +5,9 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
-from kubette.kube_apiserver.extensions.cel import values
-from kubette.kube_apiserver.extensions.cel.library.overload import LIST_COST, UNKNOWN, Operand, Price, by_size, overload, reserve, scan
-from kubette.kube_apiserver.extensions.cel.values import NO_SUCH_OVERLOAD, Duration, EvaluationError, contains, equal, type_of
+from kubette.api.cel import values
+from kubette.api.cel.library.overload import LIST_COST, UNKNOWN, Operand, Price, by_size, overload, reserve, scan
+from kubette.api.cel.values import NO_SUCH_OVERLOAD, Duration, EvaluationError, contains, equal, type_of
 
 _ORDERED = ("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes")
 _SUMS: dict[str, Callable[[list[Any]], Any]] = {

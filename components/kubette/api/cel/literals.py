@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Iterator
 
-from kubette.kube_apiserver.extensions.cel.checker import Checked
-from kubette.kube_apiserver.extensions.cel.library import interpolation, times
-from kubette.kube_apiserver.extensions.cel.regex import compile_pattern
-from kubette.kube_apiserver.extensions.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
-from kubette.kube_apiserver.extensions.cel.values import EvaluationError
+from kubette.api.cel.checker import Checked
+from kubette.api.cel.library import interpolation, times
+from kubette.api.cel.regex import compile_pattern
+from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
+from kubette.api.cel.values import EvaluationError
 
 Issues = Iterator[tuple[int, str]]
 _READERS: dict[str, Callable[[str], object]] = {"duration": times.parse_duration, "timestamp": times.parse_timestamp, "matches": compile_pattern}

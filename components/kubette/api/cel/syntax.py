@@ -15,8 +15,8 @@ from typing import Any
 from cel_expr_python import cel
 from cel_expr_python.ext import ext_optional
 
+from kubette.api.cel.values import Uint
 from kubette.apimachinery import protobuf
-from kubette.kube_apiserver.extensions.cel.values import Uint
 
 NOWHERE = -1
 _CODE_POINTS_MAX = 100_000

@@ -3,13 +3,13 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from kubette.api.cel import macros, syntax, types
+from kubette.api.cel.library import table
+from kubette.api.cel.library.overload import Overload
+from kubette.api.cel.syntax import Aggregate, Bind, Call, CompileError, Entry, Literal, Loop, Name, Node, Select
+from kubette.api.cel.types import BOOL, DYN, ERROR, INT, OPTIONAL, STRING, Type
+from kubette.api.cel.values import type_of
 from kubette.api.releases import NEWEST_MINOR
-from kubette.kube_apiserver.extensions.cel import macros, syntax, types
-from kubette.kube_apiserver.extensions.cel.library import table
-from kubette.kube_apiserver.extensions.cel.library.overload import Overload
-from kubette.kube_apiserver.extensions.cel.syntax import Aggregate, Bind, Call, CompileError, Entry, Literal, Loop, Name, Node, Select
-from kubette.kube_apiserver.extensions.cel.types import BOOL, DYN, ERROR, INT, OPTIONAL, STRING, Type
-from kubette.kube_apiserver.extensions.cel.values import type_of
 
 Scope = Mapping[str, Type]
 

@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from kubette.kube_apiserver.extensions.cel import checker, evaluation, literals
-from kubette.kube_apiserver.extensions.cel.syntax import CompileError
-from kubette.kube_apiserver.extensions.cel.values import CostExceeded, EvaluationError
+from kubette.api.cel import checker, evaluation, literals
+from kubette.api.cel.syntax import CompileError
+from kubette.api.cel.values import CostExceeded, EvaluationError
 
 BUDGET = 10_000_000  # of all rules for one object, or of one policy for one binding and parameter
 OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"

@@ -7,11 +7,11 @@ The figure decides whether a definition is accepted and is part of the refusal, 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from kubette.kube_apiserver.extensions.cel.checker import Checked
-from kubette.kube_apiserver.extensions.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, UNKNOWN, Operand
-from kubette.kube_apiserver.extensions.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
-from kubette.kube_apiserver.extensions.cel.types import OPTIONAL, Type
-from kubette.kube_apiserver.extensions.cel.values import size_of
+from kubette.api.cel.checker import Checked
+from kubette.api.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, UNKNOWN, Operand
+from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
+from kubette.api.cel.types import OPTIONAL, Type
+from kubette.api.cel.values import size_of
 
 _SCALARS = ("bool", "int", "uint", "double", "duration", "timestamp")
 # What a macro stands for costs so much once, and so much in each round.

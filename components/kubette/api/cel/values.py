@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, ClassVar
 
-from kubette.kube_apiserver.extensions.cel.types import OPTIONAL, Type
+from kubette.api.cel.types import OPTIONAL, Type
 
 INT_MIN, INT_MAX, UINT_MAX = -(2**63), 2**63 - 1, 2**64 - 1
 NO_SUCH_OVERLOAD = "no such overload"

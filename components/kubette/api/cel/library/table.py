@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from functools import cache
 
-from kubette.kube_apiserver.extensions.cel.library import (
+from kubette.api.cel.library import (
     addresses,
     authorizer,
     formats,
@@ -16,7 +16,7 @@ from kubette.kube_apiserver.extensions.cel.library import (
     times,
     urls,
 )
-from kubette.kube_apiserver.extensions.cel.library.overload import Overload
+from kubette.api.cel.library.overload import Overload
 
 _SINCE = (
     (0, standard.OVERLOADS + times.OVERLOADS + strings.OVERLOADS + interpolation.OVERLOADS + lists.OVERLOADS + urls.OVERLOADS),

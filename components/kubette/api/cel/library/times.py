@@ -8,9 +8,9 @@ from decimal import Decimal
 from typing import ClassVar
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-from kubette.kube_apiserver.extensions.cel.library.overload import Overload, overload
-from kubette.kube_apiserver.extensions.cel.library.standard import unconvertible
-from kubette.kube_apiserver.extensions.cel.values import INT_MAX, INT_MIN, Duration, EvaluationError, checked_int
+from kubette.api.cel.library.overload import Overload, overload
+from kubette.api.cel.library.standard import unconvertible
+from kubette.api.cel.values import INT_MAX, INT_MIN, Duration, EvaluationError, checked_int
 
 SECOND = 10**9
 UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}

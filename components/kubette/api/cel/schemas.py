@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
-from kubette.kube_apiserver.extensions.cel import types
-from kubette.kube_apiserver.extensions.cel.library import times
-from kubette.kube_apiserver.extensions.cel.types import Type
-from kubette.kube_apiserver.extensions.cel.values import Duration, EvaluationError, UnorderedList
+from kubette.api.cel import types
+from kubette.api.cel.library import times
+from kubette.api.cel.types import Type
+from kubette.api.cel.values import Duration, EvaluationError, UnorderedList
 
 Schema = Mapping[str, Any]
 Reader = Callable[[Any], Any]

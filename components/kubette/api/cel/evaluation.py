@@ -7,13 +7,12 @@ charged at once where a branch or a round begins. The limit is looked at where c
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from kubette.apimachinery import go_values
-from kubette.kube_apiserver.extensions.cel.checker import Checked
-from kubette.kube_apiserver.extensions.cel.library import standard
-from kubette.kube_apiserver.extensions.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, Overload, scan
-from kubette.kube_apiserver.extensions.cel.regex import compile_pattern
-from kubette.kube_apiserver.extensions.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
-from kubette.kube_apiserver.extensions.cel.values import (
+from kubette.api.cel.checker import Checked
+from kubette.api.cel.library import standard
+from kubette.api.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, Overload, scan
+from kubette.api.cel.regex import compile_pattern
+from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
+from kubette.api.cel.values import (
     NO_SUCH_OVERLOAD,
     Constructed,
     CostExceeded,
@@ -24,6 +23,7 @@ from kubette.kube_apiserver.extensions.cel.values import (
     size_of,
     type_of,
 )
+from kubette.apimachinery import go_values
 
 COST_MAX = 1_000_000  # of one run of one expression
 _CONVERSIONS = frozenset({"bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "type", "uint"})
@@ -166,14 +166,15 @@ def _logical(decisive: bool, left: Run, right: Run, right_cost: int) -> Run:
         try:
             if _truth(left(frame)) is decisive:
                 return decisive
-        except EvaluationError as failure:
+        except EvaluationError:
             frame.cost += right_cost
             try:
-                if right(frame) is decisive:
-                    return bool(decisive)
+                is_decided = right(frame) is decisive
             except EvaluationError:
-                raise failure from None
-            raise
+                is_decided = False
+            if not is_decided:
+                raise
+            return decisive
         frame.cost += right_cost
         return _truth(right(frame))
 

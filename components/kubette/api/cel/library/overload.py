@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from kubette.kube_apiserver.extensions.cel import types
-from kubette.kube_apiserver.extensions.cel.types import Type
-from kubette.kube_apiserver.extensions.cel.values import UINT_MAX, CostExceeded, EvaluationError, size_of
+from kubette.api.cel import types
+from kubette.api.cel.types import Type
+from kubette.api.cel.values import UINT_MAX, CostExceeded, EvaluationError, size_of
 
 UNKNOWN = UINT_MAX  # a size or a cost without a bound
 LIST_COST, MAP_COST, OBJECT_COST = 10, 30, 40  # of making one

@@ -4,9 +4,9 @@ import re
 from dataclasses import dataclass, field
 from typing import ClassVar
 
+from kubette.api.cel.library.overload import SCAN, comparisons, overload, succeeds
+from kubette.api.cel.values import INT_MAX, EvaluationError
 from kubette.apimachinery import quantity
-from kubette.kube_apiserver.extensions.cel.library.overload import SCAN, comparisons, overload, succeeds
-from kubette.kube_apiserver.extensions.cel.values import INT_MAX, EvaluationError
 
 _NANO = 10**9
 

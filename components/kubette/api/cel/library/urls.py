@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import ClassVar
 from urllib.parse import parse_qs, quote, unquote, unquote_to_bytes
 
-from kubette.kube_apiserver.extensions.cel.library.overload import COPY, overload
-from kubette.kube_apiserver.extensions.cel.values import EvaluationError, quoted
+from kubette.api.cel.library.overload import COPY, overload
+from kubette.api.cel.values import EvaluationError, quoted
 
 _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2}).{0,2}")
 

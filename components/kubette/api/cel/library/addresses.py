@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import ClassVar
 
-from kubette.kube_apiserver.extensions.cel.library.overload import SCAN, Price, by_size, overload, scan, succeeds
-from kubette.kube_apiserver.extensions.cel.values import NO_SUCH_OVERLOAD, EvaluationError, quoted
+from kubette.api.cel.library.overload import SCAN, Price, by_size, overload, scan, succeeds
+from kubette.api.cel.values import NO_SUCH_OVERLOAD, EvaluationError, quoted
 
 _NO_NETWORK = "network address parse error during conversion from string: "
 
