@@ -25,16 +25,21 @@ _VALUE_OMITTED = frozenset({"Required value", "Forbidden", "Too long", "Internal
 IMMUTABLE = "field is immutable"
 # In place of a value that says nothing: it is not printed.
 OMITTED = object()
+# What Go's encoder keeps from browsers.
+_ESCAPED = {ord(char): f"\\u{ord(char):04x}" for char in "<>&"}
 
 
 class Struct(dict[str, Any]):
     """A value of Go's that has no JSON form of its own: printed with the names and in the order of its fields."""
 
+    def text(self, indent: int | None = None) -> str:
+        return json.dumps(self, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":")).translate(_ESCAPED)
+
 
 def show(value: Any) -> str:
     """A value as upstream prints it inside an error: strings quoted, the rest as JSON."""
     if isinstance(value, Struct):
-        return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+        return value.text()
     if isinstance(value, float) and value.is_integer():
         value = int(value)
     return json.dumps(_ordered(value), ensure_ascii=False, separators=(",", ":"))
@@ -42,18 +47,9 @@ def show(value: Any) -> str:
 
 def _ordered(value: Any) -> Any:
     """By name, but for selectors, whose labels come first in upstream's struct."""
-    if isinstance(value, dict):
+    if isinstance(value, dict) and not isinstance(value, Struct):
         return {name: _ordered(value[name]) for name in sorted(value, key=lambda name: "match" if name == "matchLabels" else str(name))}
     return [_ordered(one) for one in value] if isinstance(value, list) else value
-
-
-def difference(old: Any, new: Any) -> str:
-    """What changed, to follow the text of an error: upstream shows the lines of its own structs, here they are those of the manifest."""
-    import difflib
-
-    before, after = (json.dumps(value, ensure_ascii=False, indent=1, sort_keys=True).splitlines() for value in (old, new))
-    lines = list(difflib.unified_diff(before, after, lineterm=""))[2:]
-    return "".join(f"\n{line}" for line in lines) + "\n"
 
 
 @dataclass(frozen=True, slots=True)

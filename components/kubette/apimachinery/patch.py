@@ -16,6 +16,10 @@ JSON_PATCH_OPERATIONS_MAX = 10_000
 class PatchError(ValueError):
     """The patch does not apply; the message is upstream's."""
 
+    def __init__(self, message: str, *, is_malformed: bool = False) -> None:
+        super().__init__(message)
+        self.is_malformed = is_malformed  # one of the few faults that upstream knows to be the client's
+
 
 # --- JSON patch -------------------------------------------------------------------------------------------------------
 
@@ -224,7 +228,7 @@ def _list(value: Any, key: str) -> list[Any]:
 def _check_retain_keys(patch: dict[str, Any], retained: Any) -> None:
     given = [key for key, value in patch.items() if not key.startswith("$") and value is not None]
     if not isinstance(retained, list) or any(key not in retained for key in given):
-        raise PatchError("invalid patch format of retainKeys")
+        raise PatchError("invalid patch format of retainKeys", is_malformed=True)
 
 
 def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
@@ -242,11 +246,13 @@ def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
 
 def _merge_value(original: Any, patch: Any, schema: Schema | None, order: list[Any] | None) -> Any:
     if isinstance(patch, dict):
-        if isinstance(original, dict):
+        if isinstance(original, dict) and not (schema is not None and "replace" in schema.patch_strategies):
             return _merge_map(original, patch, schema)
         return _plain(patch) if patch.get(_DIRECTIVE) != "delete" else {}
     if isinstance(patch, list) and schema is not None and "merge" in schema.patch_strategies:
-        return _merge_list(original if isinstance(original, list) else [], patch, schema, order)
+        # A list that is new is taken as it is, whatever its keys.
+        if isinstance(original, list) or order is not None:
+            return _merge_list(original if isinstance(original, list) else [], patch, schema, order)
     return _plain(patch)
 
 

@@ -190,6 +190,11 @@ def eviction_blocked(pod_disruption_budget: str, message: str) -> ApiError:
     return ApiError(429, "TooManyRequests", "Cannot evict pod as it would violate the pod's disruption budget.", details)
 
 
+def untyped(message: str) -> ApiError:
+    """What upstream makes of an error that nobody gave a status: a 500, also where it is the client's mistake."""
+    return ApiError(500, "", message)
+
+
 def internal(message: str) -> ApiError:
     return ApiError(500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": message}]}, definite=False)
 

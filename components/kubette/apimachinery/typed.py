@@ -224,6 +224,8 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
 
 def merge(live: Any, config: Any, schema: Schema) -> Any:
     """`live` with everything `config` says; nothing is removed. Items keep the order of `config` where it names them."""
+    if config is None and live and isinstance(live, dict if _is_map(schema) else list if _is_list(schema) else ()):
+        return live  # null names none of its items
     if _is_map(schema) and isinstance(config, dict):
         out = dict(live) if isinstance(live, dict) else {}
         for name, value in config.items():

@@ -8,7 +8,7 @@ one walk here. What a *valid* value is (ranges, references, immutability) is the
 import re
 from typing import Any
 
-from kubette.apimachinery import empty_fields, go_values, quantity, timestamps
+from kubette.apimachinery import empty_fields, go_structs, go_values, quantity, timestamps
 from kubette.apimachinery.schema import Schema
 
 STRICT = "Strict"
@@ -89,14 +89,17 @@ def _go_type(schema: Schema) -> str:
     return "string"
 
 
-def _mismatch(value: Any, schema: Schema, struct: str, path: str) -> DecodeError:
+def _mismatch(value: Any, schema: Schema, struct: Schema, path: str) -> DecodeError:
+    """`struct` is the innermost one, which encoding/json names; its path has neither indexes nor keys."""
     kind = go_values.kind(value)
     if kind == "number" and schema.type in ("integer", "int-or-string"):
         kind = f"number {value}"
-    # encoding/json names the innermost struct and the path without indexes.
-    fields = re.sub(r"\[\d+\]", "", path)
-    where = f"Go struct field {struct}.{fields} of type " if struct else "Go value of type "
-    return DecodeError(f"json: cannot unmarshal {kind} into {where}{_go_type(schema)}", value, schema)
+    fields = re.sub(r"\[\d+\]|\0[^\0]*\0", "", path)
+    name = fields.rpartition(".")[2]
+    wanted = go_structs.named_type(f"{struct.group}.{struct.name}", name) if struct.properties.get(name) is schema else ""
+    return DecodeError(
+        f"json: cannot unmarshal {kind} into Go struct field {struct.name}.{fields} of type {wanted or _go_type(schema)}", value, schema
+    )
 
 
 _UNSTRUCTURED_KINDS = {str: "string", bool: "bool", int: "int64", float: "float64", list: "slice", dict: "map"}
@@ -120,6 +123,17 @@ def unstructured_words(error: DecodeError) -> str:
     return f"cannot convert {found} to {wanted}" if is_convertible else f"unrecognized type: {wanted}"
 
 
+def overflowed(value: Any, schema: Schema | None) -> Any:
+    """That other decoder cuts a number that is too large for its field down to 32 bits, without a word."""
+    if schema is None or schema.conform is not None:
+        return value
+    if type(value) is dict:
+        return {name: overflowed(item, schema.property(name)) for name, item in value.items()}
+    if type(value) is list:
+        return [overflowed(item, schema.items) for item in value]
+    return (value + 2**31) % 2**32 - 2**31 if type(value) is int and schema.format == "int32" else value
+
+
 def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) -> None:
     properties = schema.properties
     dropped: list[str] = []
@@ -127,14 +141,14 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) 
         field = properties.get(name)
         if field is None:
             if len(unknown) < UNKNOWN_FIELDS_MAX:
-                unknown.append(f"{path}.{name}" if path else name)
+                unknown.append(f"{path}.{name}".replace("\0", "") if path else name)
             dropped.append(name)
             continue
         if value is None:
             dropped.append(name)
             continue
         where = f"{path}.{name}" if path else name
-        value = obj[name] = _value(value, field, schema.name, where, unknown)
+        value = obj[name] = _value(value, field, schema, where, unknown)
         if not value and _is_omitted(name, value, field, schema):
             dropped.append(name)
     for name in dropped:
@@ -152,7 +166,7 @@ def _is_omitted(name: str, value: Any, field: Schema, owner: Schema) -> bool:
     return field.type in ("array", "map")
 
 
-def _value(value: Any, schema: Schema, struct: str, path: str, unknown: list[str]) -> Any:
+def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[str]) -> Any:
     match schema.type:
         case "object":
             if not isinstance(value, dict):
@@ -179,8 +193,8 @@ def _value(value: Any, schema: Schema, struct: str, path: str, unknown: list[str
                     if item is None:
                         value[name] = _zero(entry_schema)
                     else:
-                        # A key is part of the path of an unknown field, not of that of a wrong type.
-                        value[name] = _value(item, entry_schema, struct, f"{path}.{name}" if is_struct else path, unknown)
+                        # A key is part of the path of an unknown field, not of that of a wrong type: so it is marked.
+                        value[name] = _value(item, entry_schema, struct, f"{path}\0.{name}\0" if is_struct else path, unknown)
         case "string":
             if not isinstance(value, str):
                 raise _mismatch(value, schema, struct, path)
@@ -216,7 +230,7 @@ def _value(value: Any, schema: Schema, struct: str, path: str, unknown: list[str
     return value
 
 
-def _items_or(value: Any, schema: Schema, struct: str, path: str) -> Any:
+def _items_or(value: Any, schema: Schema, struct: Schema, path: str) -> Any:
     """These have decoders of their own, which drop unknown fields without a word."""
     assert schema.items is not None
     if isinstance(value, dict):
@@ -246,7 +260,7 @@ def _zero(schema: Schema) -> Any:
     return None
 
 
-def _integer(value: Any, schema: Schema, struct: str, path: str) -> int:
+def _integer(value: Any, schema: Schema, struct: Schema, path: str) -> int:
     if isinstance(value, float) and value.is_integer():
         value = int(value)
     if isinstance(value, bool) or not isinstance(value, int):
@@ -260,7 +274,7 @@ def _integer(value: Any, schema: Schema, struct: str, path: str) -> int:
 _WHOLE_SECONDS = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[Z+-]")
 
 
-def _time(value: Any, schema: Schema, struct: str, path: str) -> str:
+def _time(value: Any, schema: Schema, struct: Schema, path: str) -> str:
     if not isinstance(value, str):
         raise _mismatch(value, schema, struct, path)
     is_micro = schema.type == "micro-time"

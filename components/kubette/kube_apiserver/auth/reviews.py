@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from kubette.apimachinery import field_errors, status
+from kubette.apimachinery import field_errors, go_structs, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac import Rbac
@@ -62,11 +62,29 @@ def _status(decision: Decision) -> Object:
     return answer | ({"reason": decision.reason} if decision.reason else {})
 
 
+def _ignored_selectors(spec: Object) -> Object:
+    """A selector can only narrow a question, so one that cannot be read is left out."""
+    resource = spec.get("resourceAttributes", {})
+    unread = [name for name in ("fieldSelector", "labelSelector") if not _is_readable(resource.get(name, {}), of_fields=name == "fieldSelector")]
+    return {"evaluationError": "; ".join(f"spec.resourceAttributes.{name} ignored due to parse error" for name in unread)} if unread else {}
+
+
+def _is_readable(selector: Object, *, of_fields: bool) -> bool:
+    requirements = selector.get("requirements", ())
+    try:
+        (selectors.parse_field_selector if of_fields else selectors.parse_label_selector)(selector.get("rawSelector", ""))
+    except ValueError:
+        return False
+    if of_fields:
+        return all(one.get("operator") in ("In", "NotIn") and len(one["values"]) == 1 for one in requirements)
+    return all(one.get("operator") in ("In", "NotIn", "Exists", "DoesNotExist") for one in requirements)
+
+
 def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
     """Raises Invalid. Upstream's errors name the group and no kind."""
     spec, metadata = obj.get("spec") or {}, {name: value for name, value in (obj.get("metadata") or {}).items() if name != "managedFields"}
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
-    selectors = {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
+    narrowed = {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
     errors: list[FieldError] = []
     if resource is not None and path is not None:
         errors.append(field_errors.invalid("spec.nonResourceAttributes", path, "cannot be specified in combination with resourceAttributes"))
@@ -75,14 +93,14 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
         errors.append(field_errors.invalid("spec.resourceAttributes", None, text))
     if has_user and not spec.get("user") and not spec.get("groups"):
         errors.append(field_errors.invalid("spec.user", "", "at least one of user or group must be specified"))
-    for name, selector in selectors.items():
+    for name, selector in narrowed.items():
         errors += _selector_errors(selector, f"spec.resourceAttributes.{name}")
     if metadata != ({"namespace": namespace} if namespace else {}):
-        errors.append(field_errors.invalid("metadata", metadata, "must be empty except for namespace" if namespace else "must be empty"))
+        errors.append(field_errors.invalid("metadata", obj.get("metadata"), "must be empty except for namespace" if namespace else "must be empty"))
     if namespace and resource is not None and resource.get("namespace") != namespace:
         errors.append(field_errors.invalid("spec.resourceAttributes.namespace", resource.get("namespace") or "", "must match metadata.namespace"))
     if errors:
-        raise status.invalid(".authorization.k8s.io", "", errors)
+        raise status.invalid(".authorization.k8s.io", "", go_structs.with_printed_values(errors, obj, "authorization.SubjectAccessReview"))
 
 
 def _selector_errors(selector: Object, path: str) -> list[FieldError]:
@@ -94,7 +112,9 @@ def _selector_errors(selector: Object, path: str) -> list[FieldError]:
     if path.endswith("fieldSelector"):
         return _field_errors(requirements, f"{path}.requirements")
     found = object_meta.label_selector({"matchExpressions": requirements}, path)
-    return [replace(error, field=error.field.replace(".matchExpressions", ".requirements")) for error in found]
+    return [
+        replace(error, field=error.field.replace(".matchExpressions", ".requirements")) for error in found if not error.field.endswith(".operator")
+    ]
 
 
 def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]:
@@ -113,7 +133,7 @@ def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]
 
 async def self_subject_access_review(obj: Object, user: UserInfo, authorizer: Authorizer) -> Object:
     _check(obj, has_user=False)
-    return obj | {"status": _status(await authorizer.authorize(_attributes(user, obj["spec"])))}
+    return obj | {"status": _status(await authorizer.authorize(_attributes(user, obj["spec"]))) | _ignored_selectors(obj["spec"])}
 
 
 async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: str = "") -> Object:
@@ -122,7 +142,7 @@ async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: 
     spec = obj["spec"]
     extra = {k: tuple(v) for k, v in (spec.get("extra") or {}).items()}
     user = UserInfo(spec.get("user") or "", spec.get("uid") or "", tuple(spec.get("groups") or ()), extra)
-    return obj | {"status": _status(await authorizer.authorize(_attributes(user, spec)))}
+    return obj | {"status": _status(await authorizer.authorize(_attributes(user, spec))) | _ignored_selectors(spec)}
 
 
 async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Rbac | None) -> Object:
@@ -133,9 +153,6 @@ async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Rbac | No
     rules: list[Rule] = await rbac.rules_of(user, namespace) if rbac is not None else []
     resource_rules = [_shown(rule, ("apiGroups", "resources", "resourceNames")) for rule in rules if rule.get("resources")]
     other_rules = [_shown(rule, ("nonResourceURLs",)) for rule in rules if rule.get("nonResourceURLs")]
-    if "system:masters" in user.groups:
-        resource_rules.append({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]})
-        other_rules.append({"verbs": ["*"], "nonResourceURLs": ["*"]})
     answer: Object = {"resourceRules": resource_rules, "nonResourceRules": other_rules, "incomplete": False}
     return {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": {}, "spec": {}, "status": answer}
 

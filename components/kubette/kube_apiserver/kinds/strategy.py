@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api.kinds import Kind
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column
-from kubette.kube_apiserver.kinds.shared import gated_fields, object_meta
+from kubette.kube_apiserver.kinds.shared import gated_fields, object_meta, wording
 
 Object = dict[str, Any]
 NameCheck = Callable[[str], list[str]]
@@ -59,6 +59,7 @@ class Strategy:
 
     def __init__(self, kind: Kind) -> None:
         self.kind = kind
+        self.struct = "" if kind.is_custom else go_structs.name_of(kind.group, kind.kind)
 
     # --- defaults and preparation ---
 
@@ -98,7 +99,10 @@ class Strategy:
             restore(metadata, old_metadata, name)
 
     def generation_changes(self, obj: Object, old: Object) -> bool:
-        return obj.get("spec") != old.get("spec") or (meta.is_being_deleted(obj) and not meta.is_being_deleted(old))
+        return self.differs(obj, old, "spec") or (meta.is_being_deleted(obj) and not meta.is_being_deleted(old))
+
+    def differs(self, obj: Object, old: Object, field: str) -> bool:
+        return not go_structs.same({field: obj.get(field)}, {field: old.get(field)}, self.struct)
 
     # --- validation ---
 
@@ -112,7 +116,7 @@ class Strategy:
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         """A changed object; `subresource` is what was written (`status`, `scale`, …)."""
-        errors = object_meta.validate_update(obj, old)
+        errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)
         errors += object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else []
         if subresource == "status":
             return errors + self.validate_status(obj, old)
@@ -128,6 +132,10 @@ class Strategy:
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return []
+
+    def worded(self, errors: Sequence[FieldError], obj: Object, minor: int) -> list[FieldError]:
+        """The errors of this object as that release tells them."""
+        return wording.of_release(go_structs.with_printed_values(errors, obj, self.struct), minor)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         """Texts for Warning headers (`299 - "…"`)."""

@@ -16,6 +16,9 @@ async def _read(call: Call) -> Object:
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
     write.settle_metadata(call, obj)
+    for name in ("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "selfLink", "uid"):
+        obj["metadata"].pop(name, None)
+    write.track_create(call, obj, opts)
     return obj
 
 

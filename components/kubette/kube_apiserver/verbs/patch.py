@@ -43,10 +43,16 @@ class Change:
             elif self.type == MERGE_PATCH:
                 patched = patch.merge_patch(validation.copy(current), self.document)
             else:
-                patched = patch.strategic_merge_patch(validation.copy(current), self.document, schema)
+                patched = patch.strategic_merge_patch(validation.copy(current), validation.overflowed(self.document, schema), schema)
         except patch.PatchError as error:
-            # Upstream keeps the cause of the first kind to itself, and answers 500 to the second.
-            raise (ApiError(422, "Invalid", REJECTED) if self.type == JSON_PATCH else status.bad_request(str(error))) from None
+            # Upstream keeps the cause of the first kind to itself.
+            raise (
+                ApiError(422, "Invalid", REJECTED)
+                if self.type == JSON_PATCH
+                else status.bad_request(str(error))
+                if error.is_malformed
+                else status.untyped(str(error))
+            ) from None
         if self.type == STRATEGIC:
             patched["apiVersion"], patched["kind"] = api_version, kind  # the result is made into this type, whatever it says
             shown = go_values.text(self.document)
@@ -161,6 +167,7 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
     kind, schema = call.resource.kind, call.resource.schema or ANY
     config = await read_configuration(call, kind.api_version, kind.kind, opts.validation)
     apply.check(config, schema)
+    config = validation.overflowed(config, schema)
     ignored = call.resource.strategy.reset_fields(subresource)
     created = False
 

@@ -83,8 +83,9 @@ def _drop_repeated_owners(call: Call, metadata: Object) -> None:
             kept[uid] = owner
     if repeated:
         metadata["ownerReferences"] = list(kept.values())
+        when = " after mutating admission happens" if call.info.verb == "patch" else ""
         call.warn(
-            ".metadata.ownerReferences contains duplicate entries; API server dedups owner references in 1.20+, and may reject such requests as early "
+            f".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, and may reject such requests as early "
             f"as 1.24; please fix your requests; duplicate UID(s) observed: {', '.join(dict.fromkeys(repeated))}"
         )
 
@@ -132,7 +133,9 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     strategy.prepare_for_create(obj, call.context())
     errors = strategy.validate(obj) + _policy_errors(call, obj)
     if errors:
-        raise status.invalid(resource.stored.group_kind, meta.name(obj) or metadata.get("generateName", ""), errors)
+        raise status.invalid(
+            resource.stored.group_kind, meta.name(obj) or metadata.get("generateName", ""), strategy.worded(errors, obj, call.context().minor)
+        )
     for text in strategy.warnings(obj):
         call.warn(text)
     attrs.object = obj
@@ -197,7 +200,7 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
         apply.track_update(old, obj, options.manager, resource.stored.api_version, core.now(), stored_schema(call), subresource)
     errors = strategy.validate_update(obj, old, subresource) + ([] if subresource == "status" else _policy_errors(call, obj))
     if errors:
-        raise status.invalid(resource.stored.group_kind, meta.name(old), errors)
+        raise status.invalid(resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor))
     for text in strategy.warnings(obj, old):
         call.warn(text)
     attrs.object = obj

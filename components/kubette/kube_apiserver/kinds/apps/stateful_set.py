@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, go_structs, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
@@ -104,7 +104,7 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]
-        return [] if fixed[0] == fixed[1] else [field_errors.forbidden("spec", _IMMUTABLE_TEXT)]
+        return [] if go_structs.same(fixed[0], fixed[1], "apps.StatefulSetSpec") else [field_errors.forbidden("spec", _IMMUTABLE_TEXT)]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         ready = f"{cells.status(obj).get('readyReplicas') or 0}/{cells.spec(obj).get('replicas', 1)}"

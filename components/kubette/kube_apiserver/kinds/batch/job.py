@@ -3,14 +3,14 @@
 import re
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names, timestamps
-from kubette.apimachinery.field_errors import OMITTED, FieldError, Struct, child, key
+from kubette.apimachinery import field_errors, go_structs, meta, names, timestamps
+from kubette.apimachinery.field_errors import OMITTED, FieldError, child, key
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared import field_checks, object_meta, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
 
 Errors = list[FieldError]
 
@@ -79,6 +79,11 @@ class JobStrategy(Strategy):
             if not meta.labels(obj):
                 # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
                 meta.metadata(obj)["labels"] = dict(labels)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        if context is not None and not subresource:
+            feature_fields.drop_disabled(workload.pod_of(obj), workload.pod_of(old), context.features)
+        super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
@@ -178,23 +183,16 @@ def _template_transition(new_spec: Object, old_spec: Object, old: Object) -> Err
     if old_spec.get("suspend") and not (old.get("status") or {}).get("startTime"):
         new_pod, old_pod = new_template.setdefault("spec", {}), old_template.get("spec") or {}
         for name in ("nodeSelector", "tolerations", "schedulingGates"):
-            _same(new_pod, old_pod, name)
+            restore(new_pod, old_pod, name)
         # Of the affinities only that to nodes may change.
         affinity = {name: value for name, value in (new_pod.get("affinity") or {}).items() if name != "nodeAffinity"}
         if affinity == {name: value for name, value in (old_pod.get("affinity") or {}).items() if name != "nodeAffinity"}:
-            _same(new_pod, old_pod, "affinity")
-        _same(new_template.setdefault("metadata", {}), old_template.get("metadata") or {}, "labels")
-        _same(new_template["metadata"], old_template.get("metadata") or {}, "annotations")
-    if new_template == old_template:
+            restore(new_pod, old_pod, "affinity")
+        restore(new_template.setdefault("metadata", {}), old_template.get("metadata") or {}, "labels")
+        restore(new_template["metadata"], old_template.get("metadata") or {}, "annotations")
+    if go_structs.same(new_template, old_template, "core.PodTemplateSpec"):
         return []
     return [field_errors.invalid("spec.template", new_spec.get("template"), field_errors.IMMUTABLE)]
-
-
-def _same(new: Object, old: Object, name: str) -> None:
-    if name in old:
-        new[name] = old[name]
-    else:
-        new.pop(name, None)
 
 
 def job_spec(spec: Object, path: str) -> Errors:
@@ -341,18 +339,10 @@ def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
     return errors
 
 
-def _shown_policy(policy: Object | None) -> Struct | None:
-    """With the names of Go's fields."""
-    rules = [
-        {"SucceededIndexes": rule.get("succeededIndexes"), "SucceededCount": rule.get("succeededCount")} for rule in (policy or {}).get("rules") or []
-    ]
-    return None if policy is None else Struct(Rules=rules or policy.get("rules"))
-
-
 def _success_policy(spec: Object, path: str) -> Errors:
     rules, where = spec["successPolicy"].get("rules") or [], child(path, "rules")
     if spec.get("completionMode") != _INDEXED:
-        return [field_errors.invalid(path, _shown_policy(spec["successPolicy"]), "requires indexed completion mode")]
+        return [field_errors.invalid(path, spec["successPolicy"], "requires indexed completion mode")]
     errors: Errors = []
     if not rules:
         errors.append(field_errors.required(where, "at least one rules must be specified when the successPolicy is specified"))

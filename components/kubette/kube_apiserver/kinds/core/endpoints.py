@@ -37,7 +37,7 @@ class EndpointsStrategy(Strategy):
                     errors.append(field_errors.required(child(at, "name")))
                 elif port.get("name"):
                     errors += [field_errors.invalid(child(at, "name"), port["name"], text) for text in names.dns1123_label(port["name"])]
-                errors += [field_errors.invalid(child(at, "port"), port.get("port"), text) for text in names.port_number(port.get("port") or 0)]
+                errors += [field_errors.invalid(child(at, "port"), port.get("port", 0), text) for text in names.port_number(port.get("port") or 0)]
                 errors += field_checks.one_of(port.get("protocol"), child(at, "protocol"), ("SCTP", "TCP", "UDP"))
                 protocol = port.get("appProtocol")
                 if protocol is not None:
@@ -63,13 +63,14 @@ class EndpointsStrategy(Strategy):
 
 
 def _endpoint_address(address: Object, path: str) -> Errors:
-    errors = endpoint_ip(address.get("ip"), child(path, "ip"))
+    ip, where = address.get("ip", ""), child(path, "ip")
+    errors = [] if field_checks.is_ip(ip) else [field_errors.invalid(where, ip, field_checks.NOT_AN_IP)]
     host, node = address.get("hostname"), address.get("nodeName")
     if host:
         errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
     if node is not None:
         errors += [field_errors.invalid(child(path, "nodeName"), node, text) for text in names.dns1123_subdomain(node)]
-    return errors
+    return errors + endpoint_ip(ip, where)
 
 
 def endpoint_ip(value: Any, path: str) -> Errors:
@@ -77,9 +78,9 @@ def endpoint_ip(value: Any, path: str) -> Errors:
     try:
         address = ipaddress.ip_address(str(value or ""))
     except ValueError:
-        return [field_errors.invalid(path, value or "", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
+        return [field_errors.invalid(path, value or "", "must be a valid IP address")]
     if address.is_unspecified:
-        return [field_errors.invalid(path, value, "may not be unspecified (0.0.0.0 or ::)")]
+        return [field_errors.invalid(path, value, f"may not be unspecified ({value})")]
     if address.is_loopback:
         return [field_errors.invalid(path, value, "may not be in the loopback range (127.0.0.0/8, ::1/128)")]
     if address.is_link_local:

@@ -75,8 +75,7 @@ class NodeStrategy(Strategy):
             pair = (taint.get("key"), taint.get("effect"))
             if pair in seen:
                 text = "taints must be unique by key and effect pair"
-                shown = field_errors.Struct(Key=pair[0], Value=taint.get("value") or "", Effect=pair[1], TimeAdded=taint.get("timeAdded"))
-                errors.append(FieldError("Duplicate value", where, shown, text))
+                errors.append(FieldError("Duplicate value", where, taint, text))
             seen.add(pair)
         for index, cidr in enumerate(spec.get("podCIDRs") or []):
             try:

@@ -3,7 +3,7 @@
 import posixpath
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery import field_errors, go_structs, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
@@ -82,7 +82,9 @@ class PersistentVolumeStrategy(Strategy):
         sources = [{name: value for name, value in spec.items() if name not in _COMMON} for spec in (new, former)]
         errors: Errors = []
         if sources[0] != sources[1]:
-            text = "spec.persistentvolumesource is immutable after creation" + field_errors.difference(sources[1], sources[0])
+            text = "spec.persistentvolumesource is immutable after creation" + go_structs.difference(
+                sources[1], sources[0], "core.PersistentVolumeSource"
+            )
             errors.append(field_errors.forbidden("spec.persistentvolumesource", text))
         errors += immutable(new.get("volumeMode"), former.get("volumeMode"), "volumeMode")
         if former.get("nodeAffinity") is not None:

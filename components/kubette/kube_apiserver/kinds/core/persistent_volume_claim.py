@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery import field_errors, go_structs, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
@@ -82,7 +82,7 @@ def _normalize_sources(spec: Object) -> None:
         # Sources in other namespaces are alpha upstream, and off.
         spec.pop("dataSourceRef")
     elif reference is not None and source is None:
-        spec["dataSource"] = dict(reference)
+        spec["dataSource"] = {name: value for name, value in reference.items() if name != "namespace"}
     elif source is not None and reference is None:
         spec["dataSourceRef"] = dict(source)
 
@@ -128,7 +128,11 @@ class PersistentVolumeClaimStrategy(Strategy):
             restore(new, former, "volumeName")
         if former.get("storageClassName") is None:
             restore(new, former, "storageClassName")
-        errors = [] if new == former else [field_errors.forbidden("spec", _CLAIM_TEXT + field_errors.difference(former, new))]
+        errors = (
+            []
+            if new == former
+            else [field_errors.forbidden("spec", _CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))]
+        )
         before, after = _requested(old), _requested(obj)
         if after < before and after <= quantity.parse(_capacity(old)):
             # A growth that failed may be taken back, as far as the volume has not grown.

@@ -4,7 +4,7 @@ from typing import Any
 
 from kubette.api import qos
 from kubette.api.pod_containers import without_ephemeral
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import field_errors, go_structs, meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
@@ -70,7 +70,7 @@ class PodStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
         generation = meta.generation(old)
         if generation:
-            changed = subresource != "status" and obj.get("spec") != old.get("spec")
+            changed = subresource != "status" and self.differs(obj, old, "spec")
             meta.metadata(obj)["generation"] = generation + changed
         if subresource == "ephemeralcontainers":
             # Only the list of ephemeral containers is taken from the request.
@@ -143,8 +143,8 @@ class PodStrategy(Strategy):
             # While it is gated a pod may be made more demanding about its node.
             restore(allowed, old_spec, "nodeSelector")
             restore(allowed, old_spec, "affinity")
-        if allowed != old_spec:
-            errors.append(field_errors.forbidden("spec", _UPDATE_TEXT + field_errors.difference(old_spec, allowed)))
+        if not go_structs.same(allowed, old_spec, "core.PodSpec"):
+            errors.append(field_errors.forbidden("spec", _UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec")))
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:

@@ -16,7 +16,7 @@ class PodTemplateStrategy(Strategy):
     printer_columns = cells.columns("Name", "Containers", "Images", "Pod Labels")
 
     def generation_changes(self, obj: Object, old: Object) -> bool:
-        return bool(obj.get("template") != old.get("template"))
+        return self.differs(obj, old, "template")
 
     def default(self, obj: Object) -> None:
         pod_defaults.default_pod_spec(obj.setdefault("template", {}).setdefault("spec", {}))
@@ -24,6 +24,11 @@ class PodTemplateStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["template"]["spec"], None, context.features)
+
+    def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
+        if context is not None:
+            feature_fields.drop_disabled(obj["template"]["spec"], old["template"]["spec"], context.features)
+        super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         template = obj.get("template") or {}

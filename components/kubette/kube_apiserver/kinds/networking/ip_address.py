@@ -22,7 +22,7 @@ def _address_name(name: str) -> list[str]:
 class IPAddressStrategy(Strategy):
     name_check = staticmethod(_address_name)
     selectable = ("spec.parentRef.resource",)
-    printer_columns = cells.columns("Name", "ParentRef", "Age")
+    printer_columns = cells.columns("Name", "ParentRef")
 
     def validate_spec(self, obj: Object) -> Errors:
         parent = (obj.get("spec") or {}).get("parentRef")
@@ -42,4 +42,4 @@ class IPAddressStrategy(Strategy):
     def cells(self, obj: Object, now: float) -> list[Any]:
         parent = cells.spec(obj).get("parentRef") or {}
         path = "/".join(str(parent[field]) for field in ("group", "resource", "namespace", "name") if parent.get(field))
-        return [cells.name(obj), path, cells.age(obj, now)]
+        return [cells.name(obj), path]

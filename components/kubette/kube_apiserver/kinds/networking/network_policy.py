@@ -1,12 +1,11 @@
 """Pure: network policies: who may talk to which pods."""
 
-import ipaddress
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+from kubette.kube_apiserver.kinds.shared import field_checks, object_meta, rules
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -38,8 +37,19 @@ class NetworkPolicyStrategy(Strategy):
                     errors += _policy_peer(peer, child(child(where, peers), number))
         for index, kind in enumerate(spec.get("policyTypes") or []):
             if kind not in ("Egress", "Ingress"):
-                errors.append(field_errors.not_supported(child("spec.policyTypes", index), kind, ("Egress", "Ingress")))
+                errors.append(field_errors.not_supported(child("spec.policyTypes", index), kind, ("Ingress", "Egress")))
         return errors
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        texts = []
+        for direction, peers in (("ingress", "from"), ("egress", "to")):
+            for index, rule in enumerate(obj["spec"].get(direction, ())):
+                for number, peer in enumerate(rule.get(peers, ())):
+                    block, path = peer.get("ipBlock", {}), f"spec.{direction}[{index}].{peers}[{number}].ipBlock"
+                    texts += field_checks.cidr_warnings(block.get("cidr", ""), child(path, "cidr"))
+                    for at, cidr in enumerate(block.get("except", ())):
+                        texts += field_checks.cidr_warnings(cidr, child(child(path, "except"), at))
+        return texts
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.selector(cells.spec(obj).get("podSelector") or {}), cells.age(obj, now)]
@@ -49,7 +59,7 @@ def _policy_port(port: Object, path: str) -> Errors:
     errors: Errors = []
     number, end, where = port.get("port"), port.get("endPort"), child(path, "endPort")
     if port.get("protocol") not in field_checks.PROTOCOLS:
-        errors.append(field_errors.not_supported(child(path, "protocol"), port.get("protocol"), field_checks.PROTOCOLS))
+        errors.append(field_errors.not_supported(child(path, "protocol"), port.get("protocol"), ("TCP", "UDP", "SCTP")))
     if end is not None:
         if number is None:
             errors.append(field_errors.invalid(where, end, "may not be specified when `port` is not specified"))
@@ -68,28 +78,25 @@ def _policy_peer(peer: Object, path: str) -> Errors:
     errors: Errors = []
     used = [name for name in ("podSelector", "namespaceSelector", "ipBlock") if peer.get(name) is not None]
     for name in used:
-        if name == "ipBlock":
-            cidr = peer[name].get("cidr") or ""
-            if not cidr:
-                return [field_errors.required(child(path, "ipBlock.cidr"))]
-            try:
-                network = ipaddress.ip_network(cidr, strict=False)
-            except ValueError:
-                text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
-                return [field_errors.invalid(child(path, "ipBlock.cidr"), cidr, text)]
-            for index, excepted in enumerate(peer[name].get("except") or []):
-                try:
-                    inner = ipaddress.ip_network(excepted, strict=False)
-                    inside = inner.version == network.version and inner.subnet_of(network) and inner != network  # type: ignore[arg-type]
-                except ValueError:
-                    inside = False
-                if not inside:
-                    at = child(child(path, "ipBlock.except"), index)
-                    errors.append(field_errors.invalid(at, excepted, "must be a strict subset of `cidr`"))
-        else:
-            errors += object_meta.label_selector(peer[name], child(path, name))
+        errors += (_block if name == "ipBlock" else object_meta.label_selector)(peer[name], child(path, name))
     if not used:
         errors.append(field_errors.required(path, "must specify a peer"))
     elif "ipBlock" in used and len(used) > 1:
         errors.append(field_errors.forbidden(path, "may not specify both ipBlock and another peer"))
     return errors
+
+
+def _block(block: Object, path: str) -> Errors:
+    if not block.get("cidr"):
+        return [field_errors.required(child(path, "cidr"))]
+    network = field_checks.network(block["cidr"])
+    if network is None:
+        return [field_errors.invalid(child(path, "cidr"), block["cidr"], field_checks.NOT_A_CIDR)]
+
+    def problems(cidr: str) -> list[str]:
+        inner = field_checks.network(cidr)
+        if inner is None:
+            return [field_checks.NOT_A_CIDR]
+        return [] if inner.network_address in network and inner.prefixlen > network.prefixlen else ["must be a strict subset of `cidr`"]
+
+    return rules.each(rules.text(problems))(block.get("except"), child(path, "except"))

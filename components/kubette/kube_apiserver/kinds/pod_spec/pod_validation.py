@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import (
@@ -59,7 +60,7 @@ def pod_spec(spec: Object, path: str) -> Errors:
         if gate in spec["schedulingGates"][:index]:
             errors.append(field_errors.duplicate(where, gate.get("name")))
     errors += scheduling_validation.topology_spread(spec.get("topologySpreadConstraints") or [], child(path, "topologySpreadConstraints"))
-    errors += _names(spec, path)
+    errors += _host_processes(spec, path) + _names(spec, path)
     errors += scheduling_validation.tolerations(spec.get("tolerations") or [], child(path, "tolerations"))
     for index, alias in enumerate(spec.get("hostAliases") or []):
         where = child(child(path, "hostAliases"), index)
@@ -90,10 +91,24 @@ def _resource_claims(claims: list[Object], path: str) -> Errors:
         if len(given) != 1:
             text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
             text = text if given else "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
-            # Printed with the names of Go's fields.
-            shown = field_errors.Struct(Name=name, ResourceClaimName=claim.get(sources[0]), ResourceClaimTemplateName=claim.get(sources[1]))
-            errors.append(field_errors.invalid(where, shown, text))
+            errors.append(field_errors.invalid(where, claim, text))
         errors += [field_errors.invalid(child(where, one), claim[one], text) for one in given for text in names.dns1123_subdomain(claim[one])]
+    return errors
+
+
+def _host_processes(spec: Object, path: str) -> Errors:
+    """On Windows all containers of a pod are processes of the host, or none is."""
+
+    def wish(holder: Object, otherwise: bool) -> bool:
+        return bool(holder.get("securityContext", {}).get("windowsOptions", {}).get("hostProcess", otherwise))
+
+    wishes = [wish(container, wish(spec, False)) for container in all_containers(spec)]
+    if not any(wishes):
+        return []
+    why = "If pod contains any hostProcess containers then all containers must be HostProcess containers"
+    errors = [] if all(wishes) else [field_errors.invalid(path, "", why)]
+    if not spec.get("hostNetwork"):
+        errors.append(field_errors.invalid(child(path, "hostNetwork"), False, "hostNetwork must be true if pod contains any hostProcess containers"))
     return errors
 
 

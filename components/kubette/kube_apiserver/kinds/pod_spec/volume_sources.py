@@ -314,11 +314,7 @@ def _ephemeral(found: Object, path: str) -> Errors:
     template, where = found.get("volumeClaimTemplate"), child(path, "volumeClaimTemplate")
     if template is None:
         return [field_errors.required(where)]
-    metadata = template.get("metadata") or {}
-    errors = object_meta.annotations(metadata.get("annotations"), child(where, "metadata.annotations"))
-    errors += object_meta.labels(metadata.get("labels"), child(where, "metadata.labels"))
-    others = sorted(name for name, value in metadata.items() if value and name not in ("annotations", "labels"))
-    errors += [field_errors.forbidden(child(where, f"metadata.{name}"), "cannot be set") for name in others]
+    errors = object_meta.of_template(template.get("metadata") or {}, child(where, "metadata"))
     return errors + persistent_volume_claim.claim_spec(template.get("spec") or {}, child(where, "spec"))
 
 

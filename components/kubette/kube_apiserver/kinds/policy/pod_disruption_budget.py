@@ -12,9 +12,6 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 Errors = list[FieldError]
 
 
-_BUDGET_FIELDS = ("minAvailable", "selector", "maxUnavailable", "unhealthyPodEvictionPolicy")
-
-
 class PodDisruptionBudgetStrategy(Strategy):
     name_check = staticmethod(names.path_segment)  # upstream's validation leaves the name out
     qualified_finalizers = False
@@ -26,8 +23,7 @@ class PodDisruptionBudgetStrategy(Strategy):
         spec = obj.get("spec") or {}
         errors: Errors = []
         if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:
-            shown = {f"{name[0].upper()}{name[1:]}": spec.get(name) for name in _BUDGET_FIELDS}
-            errors.append(field_errors.invalid("spec", field_errors.Struct(shown), "minAvailable and maxUnavailable cannot be both set"))
+            errors.append(field_errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set"))
         for name in ("minAvailable", "maxUnavailable"):
             value = spec.get(name)
             if isinstance(value, int):

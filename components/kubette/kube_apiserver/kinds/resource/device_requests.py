@@ -28,13 +28,12 @@ _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
 
 
 def gated(spec: str) -> dict[str, tuple[str, ...]]:
-    """`spec` is the path of the claim's spec."""
+    """`spec` is the path of the claim's spec. Tolerations stay also where there are no taints."""
     exactly, first = (f"{spec}.devices.requests.{way}" for way in ("exactly", "firstAvailable"))
     return {
         "DRAAdminAccess": (f"{exactly}.adminAccess",),
         "DRAConsumableCapacity": (f"{exactly}.capacity", f"{first}.capacity", f"{spec}.devices.constraints.distinctAttribute"),
         "DRADerivedAttributes": (f"{exactly}.derivedAttributes", f"{first}.derivedAttributes"),
-        "DRADeviceTaints": (f"{exactly}.tolerations", f"{first}.tolerations"),
         "DRAPrioritizedList": (first,),
     }
 

@@ -13,6 +13,7 @@ Errors = list[FieldError]
 NOT_NEGATIVE = "must be greater than or equal to 0"
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 INT32_MAX = 2**31 - 1
+NOT_A_CIDR = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 NOT_AN_IP = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 
 
@@ -40,6 +41,20 @@ def is_ip(value: Any) -> bool:
     except ValueError:
         return False
     return True
+
+
+def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
+    try:
+        return ipaddress.ip_network(cidr, strict=False) if re.search(r"/[0-9]+$", cidr) else None
+    except ValueError:
+        return None
+
+
+def cidr_warnings(cidr: str, path: str) -> list[str]:
+    found, address = network(cidr), cidr.partition("/")[0]
+    if found is None or found.network_address == ipaddress.ip_address(address):
+        return []
+    return [f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or "{address}/{found.max_prefixlen}"?)']
 
 
 def resource_amount(name: str, amount: Any, path: str) -> Errors:

@@ -58,7 +58,7 @@ def validate_update(obj: Object, old: Object, path: str = "metadata") -> list[Fi
     if meta.generation(obj) < meta.generation(old):
         errors.append(field_errors.invalid(child(path, "generation"), meta.generation(obj), "must not be decremented"))
     errors += [
-        field_errors.invalid(child(path, name), metadata.get(name) or "", field_errors.IMMUTABLE)
+        field_errors.invalid(child(path, name), metadata.get(name, None if name.startswith("deletion") else ""), field_errors.IMMUTABLE)
         for name in ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
         if metadata.get(name) != old_metadata.get(name)
     ]

@@ -1,10 +1,7 @@
 """Pure: how much room a class of storage has, and where."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
@@ -12,8 +9,6 @@ Errors = list[FieldError]
 
 
 class CSIStorageCapacityStrategy(Strategy):
-    printer_columns = cells.columns("Name", "StorageClassName", "Capacity")
-
     def validate_spec(self, obj: Object) -> Errors:
         storage_class = obj.get("storageClassName") or ""
         errors = [field_errors.invalid("storageClassName", storage_class, text) for text in names.dns1123_subdomain(storage_class)]
@@ -25,6 +20,3 @@ class CSIStorageCapacityStrategy(Strategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return [error for name in ("nodeTopology", "storageClassName") for error in immutable(obj.get(name), old.get(name), name)]
-
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        return [cells.name(obj), obj.get("storageClassName") or "", obj.get("capacity") or "<unset>"]

@@ -1,0 +1,128 @@
+"""Pure: objects as the structs that upstream's API server holds them in. Its errors print those, with Go's names and with every field, set or not.
+
+`go_structs.json` has the fields of each (`core.PodSpec`); `scripts/judge-api --write-structs` makes it of upstream's program. It is read when it is first
+needed, which is seldom before the first refusal. Fields of releases after that program's are printed last, where they are set.
+"""
+
+import functools
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from importlib import resources
+from typing import Any, NamedTuple
+
+from kubette.apimachinery.field_errors import FieldError, Struct
+
+Object = dict[str, Any]
+
+
+class Field(NamedTuple):
+    printed: str  # empty: its fields are printed among its owner's
+    source: str  # the name in a manifest; empty: its fields stand among its owner's there
+    zero: Any
+    struct: str = ""  # of the value, or of its items
+    shape: str = ""  # list, map
+    omits_empty: bool = False
+    named_type: str = ""  # `v1.ResourceList`
+
+
+@functools.cache
+def _table() -> dict[str, tuple[Field, ...]]:
+    found = json.loads(resources.files("kubette.apimachinery").joinpath("go_structs.json").read_bytes())
+    return {name: tuple(Field(*row) for row in rows) for name, rows in found.items()}
+
+
+@functools.lru_cache(maxsize=512)
+def _by_source(struct: str) -> dict[str, Field]:
+    found: dict[str, Field] = {}
+    for field in _table().get(struct, ()):
+        found |= {field.source: field} if field.source else _by_source(field.struct)
+    return found
+
+
+def name_of(group: str, kind: str) -> str:
+    return f"{group.partition('.')[0] or 'core'}.{kind}"
+
+
+def named_type(struct: str, source: str) -> str:
+    """Of a field whose type has a name of its own; else empty."""
+    field = _by_source(struct).get(source)
+    return field.named_type if field else ""
+
+
+def printed(value: Object, struct: str) -> Struct:
+    if struct == "core.PodSpec":
+        value = _as_the_servers_pod_spec(value)
+    known = _by_source(struct)
+    newer = {name[:1].upper() + name[1:]: item for name, item in value.items() if name not in known}
+    return Struct(_fields(value, struct) | newer)
+
+
+def _as_the_servers_pod_spec(spec: Object) -> Object:
+    """It has the namespaces of the host in the security context, and one name for the account."""
+    moved = {name: spec[name] for name in spec.keys() & _by_source("core.PodSecurityContext").keys()}
+    kept = {name: item for name, item in spec.items() if name not in moved and name != "serviceAccount"}
+    return kept | {"securityContext": spec.get("securityContext", {}) | moved}
+
+
+def _fields(value: Object, struct: str) -> Object:
+    out: Object = {}
+    for field in _table().get(struct, ()):
+        item = value.get(field.source) if field.source else value
+        if item is None and field.omits_empty:
+            continue
+        shown = _value(field.zero if item is None else item, field) if field.source else Struct(_fields(value, field.struct))
+        out |= {field.printed: shown} if field.printed else shown
+    return out
+
+
+def _value(value: Any, field: Field) -> Any:
+    if value is None:
+        return None
+    if field.shape == "map":
+        return {key: _value(value[key], field._replace(shape="")) for key in sorted(value)}
+    if not field.struct:
+        return value
+    return [printed(item, field.struct) for item in value] if field.shape else printed(value, field.struct)
+
+
+def _parts(value: Any, field: Field) -> Iterator[tuple[Any, Field]]:
+    if value is None or not field.struct:
+        return
+    yield value, field
+    if field.shape:
+        for item in value.values() if field.shape == "map" else value:
+            yield from _parts(item, field._replace(shape=""))
+        return
+    for name, below in _by_source(field.struct).items():
+        yield from _parts(value.get(name), below)
+
+
+def with_printed_values(errors: Sequence[FieldError], obj: Object, struct: str) -> list[FieldError]:
+    """A value that is a part of the object is printed as the struct that it is there. Parts are found by identity: paths of errors are often not theirs."""
+    if not any(isinstance(error.value, dict | list) for error in errors):
+        return list(errors)
+    fields = {id(part): field for part, field in _parts(obj, Field("", "", None, struct))}
+    return [replace(error, value=_value(error.value, fields[id(error.value)])) if id(error.value) in fields else error for error in errors]
+
+
+def same(one: Any, other: Any, struct: str) -> bool:
+    """Whether Go finds no difference: `metadata: {}` says nothing, `emptyDir: {}` does."""
+    if one == other:
+        return True
+    return _said(one) == _said(other) and printed(one or {}, struct) == printed(other or {}, struct)
+
+
+def _said(value: Any) -> Any:
+    """Without all that is empty: what differs even so needs no table."""
+    if isinstance(value, dict):
+        return {name: said for name, item in value.items() if (said := _said(item))} or None
+    return [_said(item) for item in value] if isinstance(value, list) else value
+
+
+def difference(old: Object, new: Object, struct: str) -> str:
+    """What changed, to follow the text of an error."""
+    import difflib
+
+    before, after = (printed(value, struct).text(indent=1).split("\n") for value in (old, new))
+    return "".join(f"\n{line}" for line in list(difflib.unified_diff(before, after, lineterm=""))[2:]) + "\n"

@@ -1,0 +1,22 @@
+"""Pure: errors in the words of a release. Validation is written in those of the newest."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+from kubette.apimachinery.field_errors import FieldError
+
+# The minor release that brought a wording, the wording, and what was said before.
+_CHANGES = (
+    (35, r"^((?:name part |prefix part )?must be no more than \d+) bytes", r"\1 characters"),
+    (35, "^a valid label key must", "a qualified name must"),
+    (35, "`configMapKeyRef`, `secretKeyRef` or `fileKeyRef`$", "`configMapKeyRef` or `secretKeyRef`"),
+    (35, '^(supported values: "NoExecute", "NoSchedule"), "None"$', r"\1"),
+)
+
+
+def of_release(errors: Sequence[FieldError], minor: int) -> list[FieldError]:
+    for since, now, before in _CHANGES:
+        if minor < since:
+            errors = [replace(error, detail=re.sub(now, before, error.detail)) for error in errors]
+    return list(errors)
