@@ -14,7 +14,7 @@ LATEST = 37
 def strategy(resource: str, minor: int = LATEST) -> Strategy:
     kind = KindTable(minor).find(resource)
     assert kind is not None
-    return strategy_for(kind)
+    return strategy_for(kind, minor=minor)
 
 
 def created(resource: str, obj: Object, minor: int = LATEST) -> Object:

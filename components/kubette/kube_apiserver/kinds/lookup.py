@@ -7,12 +7,13 @@ import importlib
 import re
 
 from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _BETWEEN_WORDS = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
-def strategy_for(kind: Kind, served: Kind | None = None) -> Strategy:
+def strategy_for(kind: Kind, served: Kind | None = None, minor: int = NEWEST_MINOR) -> Strategy:
     """The strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
 
     `served` is the kind of the request, where it is another: one group may ask more of the same objects.
@@ -25,6 +26,6 @@ def strategy_for(kind: Kind, served: Kind | None = None) -> Strategy:
     except ModuleNotFoundError as error:
         if error.name not in (folder, file):
             raise
-        return Strategy(kind)
+        return Strategy(kind, minor)
     found: type[Strategy] = getattr(module, f"{named.kind}Strategy")
-    return found(kind)
+    return found(kind, minor)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
@@ -57,7 +58,8 @@ class Strategy:
     # What `kubectl get` prints; `cells` fills them.
     printer_columns: tuple[Column, ...] = (Column("Name"), Column("Created At", "date"))
 
-    def __init__(self, kind: Kind) -> None:
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR) -> None:
+        self.minor = minor
         self.kind = kind
         self.struct = "" if kind.is_custom else go_structs.name_of(kind.group, kind.kind)
 

@@ -49,6 +49,8 @@ def attributes(
 
 
 def stored_schema(call: Call) -> Schema:
+    if call.resource.is_stored_version:
+        return call.resource.schema or ANY
     stored = call.resource.stored
     return call.core.resources.schemas.for_gvk(stored.group, stored.version, stored.kind) or ANY
 
@@ -209,7 +211,7 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
 
 
 def _policy_errors(call: Call, obj: Object) -> list[FieldError]:
-    return [] if call.core.config.options.allow_privileged else cluster_policy.privileged_errors(obj)
+    return [] if call.core.config.options.allow_privileged or call.resource.kind.is_custom else cluster_policy.privileged_errors(obj)
 
 
 def is_finished(call: Call, obj: Object, old: Object) -> bool:

@@ -7,6 +7,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.rules import (
     Errors,
+    all_of,
     at_most,
     each,
     holds,
@@ -21,7 +22,6 @@ def _is_extended_resource(name: str) -> bool:
 
 
 _SPEC = struct(
-    selectors=devices.SELECTORS,
     config=each(devices.CONFIGURATION, at_most(32)),
     extendedResourceName=optional(holds(_is_extended_resource, "must be a valid extended resource name")),
 )
@@ -36,7 +36,7 @@ class DeviceClassStrategy(Strategy):
         obj.setdefault("spec", {})
 
     def validate_spec(self, obj: Object) -> Errors:
-        return _SPEC(obj["spec"], "spec")
+        return all_of(struct(selectors=devices.selectors(self.minor)), _SPEC)(obj["spec"], "spec")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.age(obj, now)]

@@ -1,5 +1,7 @@
 """Pure: the spec of a claim for devices, in a claim or in a template."""
 
+from functools import partial
+
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import child
 from kubette.kube_apiserver.kinds.resource import devices
@@ -47,10 +49,10 @@ def default(spec: Object) -> None:
                 toleration.setdefault("operator", "Equal")
 
 
-def validate(spec: Object, path: str) -> Errors:
+def validate(minor: int, spec: Object, path: str) -> Errors:
     which = of_requests(spec)
     claim = struct(
-        requests=each(all_of(struct(name=LABEL), _request), at_most(_ITEMS_MAX), unique("name")),
+        requests=each(all_of(struct(name=LABEL), partial(_request, minor)), at_most(_ITEMS_MAX), unique("name")),
         constraints=each(all_of(which, _constraint), at_most(_ITEMS_MAX)),
         config=each(all_of(which, devices.CONFIGURATION), at_most(_ITEMS_MAX)),
     )
@@ -76,12 +78,13 @@ def of_requests(spec: Object) -> Rule:
     return struct(requests=each(reference(spec), at_most(_ITEMS_MAX), unique()))
 
 
-def _request(request: Object, path: str) -> Errors:
+def _request(minor: int, request: Object, path: str) -> Errors:
     if "exactly" in request and "firstAvailable" in request:
         return [field_errors.invalid(path, None, f"{_ONE_WAY}, but multiple fields are set")]
     if "exactly" not in request and "firstAvailable" not in request:
         return [field_errors.required(path, _ONE_WAY)]
-    return _WAYS(request, path)
+    wish = all_of(struct(deviceClassName=required(SUBDOMAIN), selectors=devices.selectors(minor)), _amount, struct(tolerations=each(_toleration)))
+    return struct(exactly=optional(wish), firstAvailable=each(all_of(struct(name=LABEL), wish), at_most(8), unique("name")))(request, path)
 
 
 def _amount(wish: Object, path: str) -> Errors:
@@ -107,5 +110,3 @@ def _constraint(constraint: Object, path: str) -> Errors:
 
 
 _FULL_NAME = all_of(devices.attribute_name, holds(lambda name: not name or "/" in name, "must include a domain"))
-_WISH = all_of(struct(deviceClassName=required(SUBDOMAIN), selectors=devices.SELECTORS), _amount, struct(tolerations=each(_toleration)))
-_WAYS = struct(exactly=optional(_WISH), firstAvailable=each(all_of(struct(name=LABEL), _WISH), at_most(8), unique("name")))

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     QUALIFIED_NAME,
     SUBDOMAIN,
     Errors,
+    Rule,
     all_of,
     at_least,
     at_most,
@@ -64,5 +65,13 @@ def stamp(taint: Object, now: str) -> None:
     taint.setdefault("timeAdded", now)
 
 
-SELECTORS = each(struct(cel=required(struct(expression=required()))), at_most(32))
+def selectors(minor: int) -> Rule:
+    def compiles(expression: str | None, path: str) -> Errors:
+        from kubette.kube_apiserver.extensions.cel import device_selectors
+
+        return device_selectors.check_expression(expression or "", path, minor=minor)
+
+    return each(struct(cel=required(struct(expression=compiles))), at_most(32))
+
+
 CONFIGURATION = struct(opaque=required(struct(driver=DRIVER, parameters=required(raw_object))))

@@ -54,7 +54,7 @@ class ResourceClaimStrategy(Strategy):
             status["devices"] = kept
 
     def validate_spec(self, obj: Object) -> Errors:
-        return device_requests.validate(obj["spec"], "spec")
+        return device_requests.validate(self.minor, obj["spec"], "spec")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable(obj["spec"], old["spec"], "spec")

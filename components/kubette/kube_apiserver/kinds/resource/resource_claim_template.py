@@ -1,5 +1,6 @@
 """Pure: templates from which each pod gets a claim for devices of its own."""
 
+from functools import partial
 from typing import Any
 
 from kubette.kube_apiserver.kinds import cells
@@ -22,7 +23,7 @@ class ResourceClaimTemplateStrategy(Strategy):
         device_requests.default(spec.setdefault("spec", {}))
 
     def validate_spec(self, obj: Object) -> Errors:
-        return struct(metadata=object_meta.of_template, spec=device_requests.validate)(obj["spec"], "spec")
+        return struct(metadata=object_meta.of_template, spec=partial(device_requests.validate, self.minor))(obj["spec"], "spec")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable(obj["spec"], old["spec"], "spec")
