@@ -14,7 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import isolation, judges
+from harness import isolation
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.ports import free_port
@@ -150,20 +150,14 @@ def test_network_policies_are_enforced_without_rights(mine: Cluster) -> None:
     eventually(ask, lambda code: code == 0)
 
 
-def test_a_user_that_the_machine_cannot_be_is_refused_in_words(mine: Cluster) -> None:
-    """Without newuidmap a user namespace has one user; with it the Pod runs."""
+def test_a_pod_runs_as_another_user(mine: Cluster) -> None:
+    """With newuidmap and without it."""
     kubectl = mine.kubectl
     container = {"name": "main", "image": "busybox", "command": ["sh", "-c", "id -u; sleep 1000"]}
     spec = {"securityContext": {"runAsUser": 1000, "fsGroup": 2000}, "restartPolicy": "Never", "containers": [container]}
     kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "other"}, "spec": spec})
-    if judges.find("newuidmap") and judges.find("newgidmap"):
-        kubectl.wait("condition=Ready", "pod/other")
-        eventually(lambda: kubectl("logs", "other"), lambda logs: logs == "1000\n")
-        return
-    kubectl.wait("jsonpath={.status.phase}=Failed", "pod/other")
-    state = kubectl.json("get", "pod", "other")["status"]["containerStatuses"][0]["state"]["terminated"]
-    assert state["reason"] == "StartError"
-    assert "this machine's user namespace maps no such id" in state["message"]
+    kubectl.wait("condition=Ready", "pod/other")
+    eventually(lambda: kubectl("logs", "other"), lambda logs: logs == "1000\n")
 
 
 def test_a_machine_is_killed_and_started(mine: Cluster) -> None:

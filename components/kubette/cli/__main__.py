@@ -18,6 +18,8 @@ COMMANDS = {
     "ssh": "A shell, or a command, on a machine: ssh NAME [-- COMMAND...]",
     "status": "Show the machines of a cluster",
     "logs": "Show the journal of a machine, or of one of its units: logs MACHINE [UNIT]",
+    "load": "Put images from archives on all machines: load FILE...",
+    "images": "Show the images that all clusters share; --prune removes the unused",
     "backup": "Save a snapshot of etcd, verified: backup [FILE]",
     "restore": "Take etcd back to a snapshot, saying what would be lost: restore [FILE]",
     "doctor": "Find what is wrong with a cluster, and say what to do",

@@ -15,6 +15,7 @@ from kubette.cri import api_pb2
 RUNTIME_SERVICE = "runtime.v1.RuntimeService"
 IMAGE_SERVICE = "runtime.v1.ImageService"
 # Where a kubeadm node's kubelet looks for its runtime.
+PROVIDED_BY = "kubette.dev/provided-by"  # an annotation of images: where the embedded runtime got it, in words
 SOCKET = "unix:///run/containerd/containerd.sock"
 
 

@@ -4,16 +4,17 @@ import asyncio
 import base64
 import json
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.cri import api_pb2
+from kubette.cri import api_pb2, services
 from kubette.kubelet import event_texts, pod_spec
 from kubette.kubelet.backoff import KeyedBackoff
 from kubette.kubelet.cri_client import CriClient, CriError
 from kubette.kubelet.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.start_error import StartError
+from kubette.oci import credentials, errors, reference
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
 
@@ -53,6 +54,12 @@ class ImageManager:
         """The image, pulled if its policy asks for it. Raises StartError."""
         wanted, name = container["image"], container["name"]
         try:
+            reference.parse(wanted)
+        except reference.InvalidReference as error:
+            text = f'Failed to apply default image tag "{wanted}": couldn\'t parse image name "{wanted}": {error}'
+            self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
+            raise StartError("InvalidImageName", text) from error
+        try:
             image = await self._cri.image(with_tag(wanted))
         except CriError as error:
             text = f'Failed to inspect image "{wanted}": {error}'
@@ -60,7 +67,7 @@ class ImageManager:
             raise StartError("ImageInspectError", text) from error
         policy = container.get("imagePullPolicy") or "IfNotPresent"
         if image is not None and policy != "Always":
-            self._recorder.pod(pod, NORMAL, "Pulled", event_texts.already_present(self._release, wanted), name)
+            self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name)
             return _info(image, image.id)
         if policy == "Never":
             text = event_texts.never_present(wanted)
@@ -98,12 +105,12 @@ class ImageManager:
         self._backoff.forget(key)
         self._errors.pop(key, None)
         text = event_texts.pulled(self._release, wanted, now - began_at, now - asked_at, image.size if image else 0)
-        self._recorder.pod(pod, NORMAL, "Pulled", text, name)
+        self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
         return ref
 
-    async def _pull_with_secrets(self, pod: pod_spec.Pod, reference: str, sandbox: api_pb2.PodSandboxConfig) -> str:
-        """Try every credential that fits the registry, then none; the last error counts."""
-        credentials: list[api_pb2.AuthConfig | None] = []
+    async def _pull_with_secrets(self, pod: pod_spec.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
+        """Try every credential that fits the repository; the last error counts."""
+        fitting: list[api_pb2.AuthConfig | None] = []
         for entry in pod["spec"].get("imagePullSecrets") or []:
             secret = await self._secret(pod, entry["name"])
             if secret is None:
@@ -112,11 +119,11 @@ class ImageManager:
                 self._recorder.pod(pod, WARNING, "FailedToRetrieveImagePullSecret", text)
                 log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=names)
                 continue
-            credentials.extend(credentials_of(secret, registry_of(reference)))
+            fitting.extend(credentials_of(secret, reference.parse(image).repository))
         failure: CriError | None = None
-        for auth in credentials or [None]:
+        for auth in fitting or [None]:
             try:
-                return await self._cri.pull(reference, auth, sandbox)
+                return await self._cri.pull(image, auth, sandbox)
             except CriError as error:
                 failure = error
         assert failure is not None
@@ -132,37 +139,24 @@ def _info(image: api_pb2.Image, ref: str) -> ImageInfo:
     return ImageInfo(ref or image.id, image.uid.value if image.HasField("uid") else None, image.username)
 
 
-def with_tag(reference: str) -> str:
+def with_tag(image: str) -> str:
     """`nginx` is `nginx:latest`; a short name stays short."""
-    return reference if "@" in reference or ":" in reference.rsplit("/", 1)[-1] else f"{reference}:latest"
+    return image if "@" in image or ":" in image.rsplit("/", 1)[-1] else f"{image}:latest"
 
 
-def registry_of(reference: str) -> str:
-    """Where an image comes from; a name without a host is Docker Hub's."""
-    host, slash, _ = reference.partition("/")
-    return host if slash and ("." in host or ":" in host or host == "localhost") else "docker.io"
+def _with_origin(text: str, image: api_pb2.Image | None) -> str:
+    """Upstream's text, and behind it what kubette's runtime says of where the image is from."""
+    origin = "" if image is None else image.spec.annotations.get(services.PROVIDED_BY, "")
+    return f"{text.removesuffix('.')}. {origin[0].upper()}{origin[1:]}." if origin else text
 
 
-def credentials_of(secret: dict[str, Any], registry: str) -> list[api_pb2.AuthConfig]:
-    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that registry."""
+def credentials_of(secret: dict[str, Any], repository: str) -> list[api_pb2.AuthConfig]:
+    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most specific first."""
     data = secret.get("data") or {}
     try:
-        if ".dockerconfigjson" in data:
-            entries = json.loads(base64.b64decode(data[".dockerconfigjson"])).get("auths") or {}
-        elif ".dockercfg" in data:
-            entries = json.loads(base64.b64decode(data[".dockercfg"]))
-        else:
-            return []
-    except ValueError:
+        content = json.loads(base64.b64decode(data.get(".dockerconfigjson") or data.get(".dockercfg") or ""))
+        found = credentials.matching(content if ".dockerconfigjson" in data else {"auths": content}, repository)
+    except (ValueError, errors.ImageError) as error:
+        log.warning("Image pull secret was not understood", secret=secret["metadata"]["name"], err=error)
         return []
-    found = []
-    for address, entry in entries.items():
-        host = address.split("://")[-1].split("/")[0]
-        if host not in (registry, f"index.{registry}", f"*.{registry.partition('.')[2]}"):
-            continue
-        username, password = entry.get("username", ""), entry.get("password", "")
-        if entry.get("auth") and not username:
-            username, _, password = base64.b64decode(entry["auth"]).decode(errors="replace").partition(":")
-        token = entry.get("identitytoken", "")
-        found.append(api_pb2.AuthConfig(username=username, password=password, server_address=address, identity_token=token))
-    return found
+    return [api_pb2.AuthConfig(**asdict(one)) for one in found]

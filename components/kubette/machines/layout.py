@@ -45,6 +45,11 @@ class Layout:
         return self.root / "ssh.sock"
 
     @property
+    def image_socket(self) -> Path:
+        """The door at which machines ask for images."""
+        return self.root / "images.sock"
+
+    @property
     def image_store(self) -> Path:
         return self.root.parent / IMAGE_STORE
 

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from kubette.component_base import hostname
 from kubette.machines import cgroups, etc_files, layout, namespaces, network, root_tree, spec, ssh
+from kubette.oci import door as image_door
 from kubette.stdx import saved_text
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
@@ -119,7 +120,7 @@ def _pid_1(boot: Boot, channel: socket.socket) -> int:
     root = boot.layout.machine_root(boot.machine.name)
     root.mkdir(parents=True, exist_ok=True)
     root_tree.seed(root, boot.machine, boot.cluster)
-    doors = {ssh.DOOR: boot.layout.ssh_socket}
+    doors = {ssh.DOOR: boot.layout.ssh_socket, image_door.SOCKET: boot.layout.image_socket}
     root_tree.assemble(root, boot.layout, doors)
     namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
     network.configure(boot.machine)

@@ -20,7 +20,7 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
-from kubette.machines import cgroups, doors, gateway, layout, machine, namespaces, network, power, processes, programs, spec, ssh_door
+from kubette.machines import cgroups, doors, gateway, image_door, layout, machine, namespaces, network, power, processes, programs, spec, ssh_door
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.power import State
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -137,15 +137,20 @@ class Supervisor:
             self._loop.on_signal(which, lambda: self._close_down(power.DOWN_TIMEOUT_S))
         self._loop.on_signal(signal.SIGCHLD, self._reap)
         self._start_gateway()
-        listeners = [self._listen(self._layout.control_socket, self._accept), self._listen(self._layout.ssh_socket, self._accept_ssh)]
+        sockets: dict[Path, Callable[[socket.socket], None]] = {
+            self._layout.control_socket: self._accept,
+            self._layout.ssh_socket: lambda listener: self._open_door(listener, lambda client: ssh_door.answer(client, self._init_pid)),
+            self._layout.image_socket: lambda listener: self._open_door(listener, self._answer_about_images),
+        }
+        listeners = [self._listen(path, accept) for path, accept in sockets.items()]
         ready()
         try:
             self._loop.run()
         finally:
             for listener in listeners:
                 listener.close()
-            self._layout.control_socket.unlink(missing_ok=True)
-            self._layout.ssh_socket.unlink(missing_ok=True)
+            for path in sockets:
+                path.unlink(missing_ok=True)
             if self._cgroup is not None:
                 cgroups.remove(self._cgroup)
 
@@ -162,12 +167,15 @@ class Supervisor:
         self._loop.on_readable(listener.fileno(), lambda: accept(listener))
         return listener
 
-    def _accept_ssh(self, listener: socket.socket) -> None:
+    def _open_door(self, listener: socket.socket, answer: Callable[[socket.socket], None]) -> None:
         try:
             sock, _ = listener.accept()
         except OSError:
             return
-        doors.serve(sock, lambda client: ssh_door.answer(client, self._init_pid))
+        doors.serve(sock, answer)
+
+    def _answer_about_images(self, client: socket.socket) -> None:
+        image_door.answer(client, self._layout, self._cluster.offline)
 
     def _init_pid(self, name: str) -> int:
         slot = self._slots[name]

@@ -16,6 +16,7 @@ from kubette.runtime import (
     containers,
     events,
     executions,
+    host_store,
     image_catalogue,
     image_service,
     images,
@@ -133,7 +134,7 @@ async def serve(settings: settings_module.Settings) -> None:
     _bind_socket(settings.address)
     network = pod_network.PodNetwork(settings.cni_configuration, settings.cni_state, settings.network_namespaces)
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
-    store = images.Images(settings.cri_root / "images.json", catalogue)
+    store = images.Images(settings.cri_root / "images.json", catalogue, host_store.HostStore(now))
     broadcast = events.Broadcast()
     init = init_units.Units(settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units))
     pods = sandboxes.Sandboxes(settings, network, init, now)

@@ -36,6 +36,10 @@ class Settings:
         """A container's bundle: its specification, pid and mount point."""
         return self.state / "io.containerd.runtime.v2.task" / "k8s.io" / container_id
 
+    def agent_socket(self, container_id: str) -> Path:
+        """Where containerd has the sockets of its shims: the bundle's path is too long for one."""
+        return self.state / "s" / container_id[:32]
+
     def layer(self, container_id: str) -> Path:
         """A container's writable layer."""
         return self.root / "io.containerd.snapshotter.v1.overlayfs" / "snapshots" / container_id

@@ -7,6 +7,7 @@ it ended, init knows and tells by events; so the runtime may be killed and resta
 import asyncio
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -19,10 +20,12 @@ from google.protobuf import json_format
 
 from kubette.component_base import logs
 from kubette.cri import api_pb2
-from kubette.runtime import cgroups, images, launch_spec, records, sandboxes, units
+from kubette.oci import door, layers
+from kubette.runtime import accounts, cgroups, images, launch_spec, records, sandboxes, units
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
-from kubette.stdx import clock, files
+from kubette.runtime.one_id import interception
+from kubette.stdx import clock, files, id_maps
 
 log = logs.logger(__name__)
 
@@ -41,7 +44,7 @@ class Containers:
         self,
         settings: settings_module.Settings,
         pods: sandboxes.Sandboxes,
-        catalogue: images.Images,
+        pulled: images.Images,
         init: units.Units,
         now: clock.Clock,
         entry_points: dict[str, str],
@@ -52,7 +55,7 @@ class Containers:
         )
         self._settings = settings
         self._sandboxes = pods
-        self._images = catalogue
+        self._images = pulled
         self._init = init
         self._clock = now
         self._entry_points = entry_points
@@ -86,13 +89,15 @@ class Containers:
         launch_spec.argv(config, image.entry)
         self._make_host_paths(config)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
+        repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
         status = records.ContainerStatus(
             sandbox_id=sandbox.id,
             image=config.image.user_specified_image or config.image.image,
             image_ref=image.name_by_digest,
             image_id=image.id,
-            repository=image.repository,
-            tag=image.tag,
+            repository=repository,
+            tag=tag,
+            stop_signal=image.entry.stop_signal,
             log_path=str(Path(directory) / config.log_path) if directory and config.log_path else "",
             created_at=self._now_ns(),
             resources=json_format.MessageToDict(config.linux.resources) if config.linux.HasField("resources") else {},
@@ -100,11 +105,18 @@ class Containers:
         container = records.Container(secrets.token_hex(32), config, status)
         # The specification is made now, so that a wrong configuration is CreateContainerError and not a failed start.
         spec = self._specification(container, sandbox, image)
-        user = spec["process"]["user"]
-        status.uid, status.gid = int(user) if user.isdigit() else 0, spec["process"]["gid"] or 0
+        process = spec["process"]
+        status.uid, status.gid, status.groups = int(process["user"]), process["gid"], process["groups"]
+        if image.stored is not None and status.uid == 0 and not id_maps.is_mapped(1) and os.uname().machine in interception.CALLS:
+            process["agent"] = str(self._settings.agent_socket(container.id))
         self.store.add(container)
+        self._tell_images_in_use()
         files.write_atomic(self.store.path(container.id) / "spec", json.dumps(spec))
         return container.id
+
+    def _tell_images_in_use(self) -> None:
+        """The host deletes no layer under a container."""
+        files.write_atomic(self._settings.root / door.IN_USE, "".join({f"{container.status.image_id}\n" for container in self.store}))
 
     def _make_host_paths(self, config: api_pb2.ContainerConfig) -> None:
         """A path of the host that is not there is made, a directory, as containerd does: whoever wants it to be there gives the volume a type."""
@@ -138,17 +150,20 @@ class Containers:
             "error_file": str(bundle / "error_file"),
             "etc": self._sandboxes.etc_files(sandbox),
         }
-        return launch_spec.container(
-            container.config,
-            image.entry,
-            image.tag,
-            self._sandboxes.hostname(sandbox),
-            namespaces,
-            places,
-            sys.executable,
-            settings_module.interpreter_paths(),
-            self._entry_points,
-        )
+        content = self._content(container.config, image)
+        return launch_spec.container(container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content)
+
+    def _content(self, config: api_pb2.ContainerConfig, image: images.Pulled) -> launch_spec.Content:
+        if image.stored is None:
+            return launch_spec.catalogue_content(image.entry, sys.executable, settings_module.interpreter_paths(), self._entry_points)
+        stack = layers.Stack(image.layers)
+        tree = {
+            "layers": image.layers,
+            "directories": image.stored.directories,
+            "volumes": launch_spec.own_volumes(config, image.stored.configuration.volumes),
+            "refusal_file": str(self._settings.root / door.NO_OVERLAY),
+        }
+        return launch_spec.Content({"image": tree}, {}, accounts.Tables(stack.text("/etc/passwd"), stack.text("/etc/group")))
 
     def _target_pid_namespace(self, target_id: str) -> str:
         target = self.store.get(target_id)
@@ -226,10 +241,7 @@ class Containers:
     def stop_signal(self, container: records.Container) -> int:
         """The pod's own, else the image's, else SIGTERM."""
         own = api_pb2.Signal.Name(container.config.stop_signal).removeprefix("SIGNAL_")
-        if own != "RUNTIME_DEFAULT":
-            return signal_number(own)
-        image = self._images.find(container.status.image_id)
-        return signal_number(image.entry.stop_signal if image is not None else "SIGTERM")
+        return signal_number(container.status.stop_signal if own == "RUNTIME_DEFAULT" else own)
 
     async def remove(self, container: records.Container) -> None:
         """RemoveContainer, killing it if it runs."""
@@ -242,7 +254,9 @@ class Containers:
         self._cgroups.remove(container.id)
         for directory in (self._settings.task(container.id), self._settings.layer(container.id)):
             await asyncio.to_thread(_remove_tree, directory)
+        self._settings.agent_socket(container.id).unlink(missing_ok=True)
         self.store.remove(container.id)
+        self._tell_images_in_use()
         self._exited.pop(container.id, None)
 
     async def reopen_log(self, container: records.Container) -> None:
@@ -334,15 +348,8 @@ class Containers:
             annotations=dict(container.config.annotations),
             mounts=container.config.mounts,
             log_path=status.log_path,
-            user=api_pb2.ContainerUser(
-                linux=api_pb2.LinuxContainerUser(
-                    uid=status.uid,
-                    gid=status.gid,
-                    # The primary group is among them, as in the process's own list.
-                    supplemental_groups=dict.fromkeys([status.gid, *container.config.linux.security_context.supplemental_groups]),
-                )
-            ),
-            stop_signal=api_pb2.Signal.Name(api_pb2.Signal.Value(f"SIGNAL_{signal.Signals(self.stop_signal(container)).name}")),
+            user=api_pb2.ContainerUser(linux=api_pb2.LinuxContainerUser(uid=status.uid, gid=status.gid, supplemental_groups=status.groups)),
+            stop_signal=_signal_name(self.stop_signal(container)),
         )
         if status.resources:
             json_format.ParseDict(status.resources, message.resources.linux)
@@ -365,11 +372,18 @@ class Containers:
 
 
 def signal_number(name: str) -> int:
-    """`SIGQUIT`, `SIGRTMIN+3` or a number."""
-    if name.isdigit():
-        return int(name)
-    base, _, plus = name.replace("PLUS", "+").partition("+")
-    return int(getattr(signal, base, signal.SIGTERM)) + int(plus or 0)
+    """`SIGQUIT`, `quit`, `SIGRTMIN+3` or a number; SIGTERM for what is none."""
+    found = re.fullmatch(r"(?:SIG)?([A-Z][A-Z0-9]*)?([+-]?[0-9]{1,2})?", name.upper().replace("PLUS", "+").replace("MINUS", "-"))
+    number = getattr(signal, f"SIG{found[1]}", 0) + int(found[2] or 0) if found else 0
+    return number if 0 < number <= signal.SIGRTMAX else int(signal.SIGTERM)
+
+
+def _signal_name(number: int) -> str:
+    """As CRI calls it."""
+    if number in set(signal.Signals):
+        return f"SIGNAL_{signal.Signals(number).name}"
+    names = api_pb2.Signal.keys()
+    return next((name for name in names if signal_number(name.removeprefix("SIGNAL_")) == number), names[0])
 
 
 def _remove_tree(directory: Path) -> None:

@@ -16,7 +16,7 @@ from google.protobuf import json_format
 
 from kubette.component_base import flags, version
 from kubette.cri import api_pb2, services
-from kubette.runtime import image_reference
+from kubette.oci import reference as image_reference
 
 ID_DIGITS = 13
 USAGE = """NAME:

@@ -19,6 +19,7 @@ import termios
 from typing import Any, NamedTuple, NoReturn
 
 from kubette.runtime import launcher, syscalls
+from kubette.runtime.one_id import interception
 from kubette.stdx import descriptors
 
 TERMINAL, FAILURE = b"t", b"E"
@@ -131,11 +132,12 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         os.setsid()
         launcher.join_cgroups(request["cgroups"])
+        agent = interception.connect(process.get("agent", ""))
         for namespace in ("net", "ipc", "uts", "mnt"):  # the last one takes the machine's /proc away
             _join(request["pid"], namespace)
         if process["tty"]:
             _open_terminal(order.start)
-        launcher.prepare(process, create_cwd=False)
+        launcher.prepare(process, create_cwd=False, agent=agent)
         launcher.run(process, request["programs"], lambda: os.close(order.start))
     except Exception as error:
         _tell(order.start, FAILURE + _words(error))

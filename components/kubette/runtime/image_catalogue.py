@@ -1,6 +1,6 @@
 """Pure: the image catalogue: which programs of the machine play an image's part.
 
-There is no registry to pull from. A reference is looked up in `CATALOGUE`; an entry says what the image's configuration would say (entrypoint,
+It is for the cluster's own images and for work without a network (`images` has the rule). An entry says what the image's configuration would say (entrypoint,
 command, environment, stop signal, user) and which programs stand at which paths of its tree. A program is one of three: ours by name (a console
 script: `ours`), the machine's own (`host`), or a stand-in for a program the machine does not have. `described` says in words which; the words
 travel in the image's annotations, so that the kubelet's Pulled event can repeat them. Nothing pretends to be what it is not.
@@ -14,12 +14,11 @@ import json
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field, replace
 
+from kubette.oci.reference import Reference
 from kubette.runtime import image_tags
-from kubette.runtime.image_reference import Reference
 from kubette.runtime.image_tags import Tags
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-ANNOTATION = "kubette.dev/provided-by"
 VERSION_VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 
 
@@ -281,6 +280,11 @@ def find(catalogue: dict[str, Image], reference: Reference) -> Image | None:
     if reference.tag and image.tags is not None and reference.tag not in image.tags:
         return None
     return image
+
+
+def is_the_clusters_own(image: Image) -> bool:
+    """Whether kubette's programs are this image, also where the real one could be had."""
+    return image.pinned or any(program.startswith("ours:") for _, program in image.programs)
 
 
 def _is_release(tag: str) -> bool:

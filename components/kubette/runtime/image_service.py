@@ -1,10 +1,10 @@
-"""runtime.v1.ImageService over the image catalogue."""
-
-import os
+"""runtime.v1.ImageService over the machine's images."""
 
 from kubette.cri import api_pb2
+from kubette.oci import credentials, errors
 from kubette.runtime import config as settings_module
-from kubette.runtime import image_catalogue, images
+from kubette.runtime import images
+from kubette.runtime.errors import CriError
 from kubette.stdx import clock
 
 
@@ -35,36 +35,30 @@ class ImageService:
         pulled = self._store.find(request.image.image)
         response = api_pb2.ImageStatusResponse(image=pulled.message() if pulled is not None else None)
         if request.verbose and pulled is not None:
-            response.info[image_catalogue.ANNOTATION] = "provided by " + pulled.entry.described
+            response.info.update(response.image.spec.annotations)
         return response
 
     async def PullImage(self, request: api_pb2.PullImageRequest) -> api_pb2.PullImageResponse:
+        auth = request.auth
+        entry = {"username": auth.username, "password": auth.password, "auth": auth.auth}
+        try:
+            given = credentials.of_entry({**entry, "identitytoken": auth.identity_token, "registrytoken": auth.registry_token})
+        except errors.ImageError as error:
+            raise CriError("INVALID_ARGUMENT", str(error)) from error
         # containerd answers the image's id; the kubelet shows its digest from ImageStatus.
-        return api_pb2.PullImageResponse(image_ref=self._store.pull(request.image.image).id)
+        return api_pb2.PullImageResponse(image_ref=await self._store.pull(request.image.image, given))
 
     async def RemoveImage(self, request: api_pb2.RemoveImageRequest) -> api_pb2.RemoveImageResponse:
-        self._store.remove(request.image.image)
+        await self._store.remove(request.image.image)
         return api_pb2.RemoveImageResponse()
 
     async def ImageFsInfo(self, request: api_pb2.ImageFsInfoRequest) -> api_pb2.ImageFsInfoResponse:
-        mountpoint = str(self._settings.root)
-        used = sum(pulled.entry.size for pulled in self._store)
+        # The catalogue's images take no room. Store and machines are in one folder of the host, so on one file system.
+        used, inodes = self._store.host.usage()
         usage = api_pb2.FilesystemUsage(
             timestamp=int(self._clock.wall() * 1e9),
-            fs_id=api_pb2.FilesystemIdentifier(mountpoint=mountpoint),
-            used_bytes=api_pb2.UInt64Value(value=_disk_usage(mountpoint)),
-            inodes_used=api_pb2.UInt64Value(value=len(os.listdir(mountpoint)) if used or os.path.isdir(mountpoint) else 0),
+            fs_id=api_pb2.FilesystemIdentifier(mountpoint=str(self._settings.root)),
+            used_bytes=api_pb2.UInt64Value(value=used),
+            inodes_used=api_pb2.UInt64Value(value=inodes),
         )
         return api_pb2.ImageFsInfoResponse(image_filesystems=[usage], container_filesystems=[usage])
-
-
-def _disk_usage(path: str) -> int:
-    """Bytes that the runtime's own files take: the catalogue's images take none."""
-    total = 0
-    for directory, _, names in os.walk(path):
-        for name in names:
-            try:
-                total += os.lstat(os.path.join(directory, name)).st_blocks * 512
-            except OSError:
-                continue
-    return total

@@ -3,11 +3,13 @@
 Kept apart from the runtime's rim so that every rule about namespaces, users, capabilities and paths is a plain function of its input.
 """
 
+import posixpath
+from dataclasses import dataclass
 from typing import Any
 
 from kubette.component_base import programs
 from kubette.cri import api_pb2
-from kubette.runtime import capabilities, image_catalogue
+from kubette.runtime import accounts, capabilities, image_catalogue
 from kubette.runtime.errors import CriError
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
@@ -37,6 +39,7 @@ www-data:x:33:
 nginx:x:101:
 nogroup:x:65534:
 """
+CATALOGUE_ACCOUNTS = accounts.Tables(_PASSWD, _GROUP)
 _NSSWITCH = "passwd: files\ngroup: files\nhosts: files dns\n"
 DIRECTORIES = {
     "/etc": 0o755, "/home": 0o755, "/media": 0o755, "/mnt": 0o755, "/opt": 0o755, "/root": 0o700, "/run": 0o755, "/srv": 0o755, "/tmp": 0o1777, "/var": 0o755,
@@ -103,18 +106,24 @@ def environment(config: api_pb2.ContainerConfig, image: image_catalogue.Image, t
     return values
 
 
-def process(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> dict[str, Any]:
+def process(config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS) -> dict[str, Any]:
     """Who the container's processes are: shared by its first process and by exec."""
     context = config.linux.security_context
-    user = context.run_as_username or (str(context.run_as_user.value) if context.HasField("run_as_user") else image.user.partition(":")[0] or "0")
+    its_user, _, its_group = image.user.partition(":")
+    user = context.run_as_username or (str(context.run_as_user.value) if context.HasField("run_as_user") else its_user or "0")
+    # The kubelet repeats the image's user, without its group.
+    group = str(context.run_as_group.value) if context.HasField("run_as_group") else its_group if user == (its_user or "0") else ""
+    account = tables.find(user, group)
+    member_of = () if context.supplemental_groups_policy == api_pb2.Strict else account.member_of
     try:
         kept = capabilities.effective(context.capabilities.add_capabilities, context.capabilities.drop_capabilities, context.privileged)
     except capabilities.UnknownCapability as error:
         raise CriError("UNKNOWN", f"failed to generate container spec: failed to generate spec: {error}") from error
     return {
-        "user": user,
-        "gid": context.run_as_group.value if context.HasField("run_as_group") else None,
-        "groups": list(context.supplemental_groups),
+        "user": str(account.uid),
+        "gid": account.gid,
+        "groups": list(dict.fromkeys([account.gid, *member_of, *context.supplemental_groups])),
+        "home": account.home,
         "capabilities": kept,
         "no_new_privs": context.no_new_privs and not context.privileged,
         "oom_score_adj": config.linux.resources.oom_score_adj if config.linux.HasField("resources") else None,
@@ -189,6 +198,29 @@ def image_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
     return files
 
 
+@dataclass(frozen=True, slots=True)
+class Content:
+    """What an image puts into a container: its part of the specification's `root`, the programs that start warm, and its users."""
+
+    root: dict[str, Any]
+    programs: dict[str, str]
+    tables: accounts.Tables
+
+
+def catalogue_content(image: image_catalogue.Image, interpreter: str, binds: list[str], entry_points: dict[str, str]) -> Content:
+    program, warm = program_files(image, interpreter, entry_points)
+    directories = dict(DIRECTORIES)
+    if any(path.startswith("/root/") for path in binds):
+        directories["/root"] = 0o711  # the interpreter lies below it: other users must pass
+    return Content({"directories": directories, "binds": binds, "files": {**image_files(image), **program}}, warm, CATALOGUE_ACCOUNTS)
+
+
+def own_volumes(config: api_pb2.ContainerConfig, declared: list[str]) -> list[str]:
+    """The image's volumes for which the pod mounts nothing."""
+    taken = {posixpath.normpath(f"/./{mount.container_path}") for mount in config.mounts}
+    return sorted({posixpath.normpath(f"/./{path}") for path in declared} - taken)
+
+
 def container(
     config: api_pb2.ContainerConfig,
     image: image_catalogue.Image,
@@ -196,21 +228,15 @@ def container(
     hostname: str,
     namespaces: dict[str, str | None],
     places: dict[str, Any],
-    interpreter: str,
-    binds: list[str],
-    entry_points: dict[str, str],
+    content: Content,
 ) -> dict[str, Any]:
     """A container's specification. `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file and the sandbox's files in /etc."""
     context = config.linux.security_context
-    program, warm = program_files(image, interpreter, entry_points)
     mounts = [_mount(m) for m in config.mounts]
     taken = {m["target"].rstrip("/") for m in mounts}
     for target, source in places["etc"].items():
         if target not in taken:
             mounts.insert(0, {"source": source, "target": target, "readonly": context.readonly_rootfs, "propagation": "rprivate"})
-    directories = dict(DIRECTORIES)
-    if any(path.startswith("/root/") for path in binds):
-        directories["/root"] = 0o711  # the interpreter lies below it: other users must pass
     return {
         "kind": "container",
         "hostname": "",
@@ -228,13 +254,11 @@ def container(
             "fallback_layer": places["fallback_layer"],
             "rootfs": places["rootfs"],
             "readonly": context.readonly_rootfs,
-            "directories": directories,
-            "binds": binds,
-            "files": {**image_files(image), **program},
+            **content.root,
         },
-        "programs": warm,
+        "programs": content.programs,
         "process": {
-            **process(config, image),
+            **process(config, image, content.tables),
             "argv": argv(config, image),
             "env": environment(config, image, tag, hostname),
             "tty": config.tty,

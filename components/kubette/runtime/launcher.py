@@ -4,7 +4,7 @@
 
 `create` joins or makes the namespaces, forks the container's first process and waits until that process has been executed or has failed; a
 failure's text goes to the spec's `error_file`. The first process is PID 1 of its own PID namespace and, once the launcher is gone, a child of the
-machine's init, which holds its pipes and its exit. Only the standard library and `syscalls` are imported: `exec_helper` shares the last steps, and has to stay small.
+machine's init, which holds its pipes and its exit. Little is imported: `exec_helper` shares the last steps, and has to stay small.
 """
 
 import contextlib
@@ -18,7 +18,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
-from kubette.runtime import capabilities, syscalls
+from kubette.runtime import identity, syscalls
+from kubette.runtime.one_id import interception
 
 _KINDS = {
     "net": syscalls.CLONE_NEWNET,
@@ -81,57 +82,6 @@ def _apply_sysctls(defaults: dict[str, str], sysctls: dict[str, str]) -> None:
             raise LaunchError(f"write sysctl key {name}: {os.strerror(error.errno or 0).lower()}") from error
 
 
-def _user(process: dict[str, Any]) -> tuple[int, int, str]:
-    """uid, primary gid and home by the container's own /etc/passwd; a name is looked up there."""
-    wanted, home, gid, uid = process["user"], "/", process["gid"], None
-    if wanted.isdigit():
-        uid = int(wanted)
-    with contextlib.suppress(OSError), open("/etc/passwd") as table:
-        for line in table:
-            fields = line.rstrip("\n").split(":")
-            if len(fields) >= 7 and (fields[0] == wanted or fields[2] == str(uid)):
-                uid, home = int(fields[2]), fields[5]
-                gid = int(fields[3]) if gid is None else gid
-                break
-    if uid is None:
-        raise LaunchError(f"unable to find user {wanted}: no matching entries in passwd file")
-    return uid, gid or 0, home
-
-
-def _become(process: dict[str, Any], uid: int, gid: int) -> None:
-    """Drop to the process's user and capabilities, last of all."""
-    kept = capabilities.mask(process["capabilities"])
-    for number in range(len(capabilities.NAMES)):
-        if not kept >> number & 1:
-            with contextlib.suppress(OSError):  # a capability this kernel does not have
-                syscalls.prctl(syscalls.PR_CAPBSET_DROP, number)
-    try:
-        # Without a second group to become there is nothing to set, and a user namespace may forbid it (setgroups: deny).
-        if process["groups"] or os.getgroups():
-            with contextlib.suppress(PermissionError) if not process["groups"] else contextlib.nullcontext():
-                os.setgroups(process["groups"])
-        os.setgid(gid)
-        os.setuid(uid)
-    except OSError as error:
-        what = f"setting up user {uid}:{gid}"
-        raise LaunchError(
-            f"{what}: {os.strerror(error.errno or 0).lower()} (this machine's user namespace maps no such id; install newuidmap and newgidmap, or run kubette as root)"
-        ) from error
-    if uid == 0:
-        present = _permitted() & kept
-        syscalls.set_capabilities(present, present, 0)
-    if process["no_new_privs"]:
-        syscalls.prctl(syscalls.PR_SET_NO_NEW_PRIVS, 1)
-
-
-def _permitted() -> int:
-    with open("/proc/thread-self/status") as status:
-        for line in status:
-            if line.startswith("CapPrm:"):
-                return int(line.split()[1], 16)
-    return 0
-
-
 def _find(program: str, path: str) -> str:
     """The file a command names, or LaunchError in Go's os/exec words."""
     if "/" in program:
@@ -167,7 +117,10 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     os.umask(0o022)
     module = programs.get(path)
     if module is None:
-        os.execve(path, argv, environment)
+        try:
+            os.execve(path, argv, environment)
+        except OSError as error:
+            raise LaunchError(f"exec {path}: {os.strerror(error.errno or 0).lower()}") from error
     ready()
     _run_warm(module, argv, environment)
 
@@ -216,18 +169,22 @@ def _chdir(process: dict[str, Any], create: bool) -> None:
         raise LaunchError(f'mkdir/chdir to cwd ("{directory}") set in config.json failed: {os.strerror(error.errno or 0).lower()}') from error
 
 
-def prepare(process: dict[str, Any], create_cwd: bool) -> None:
+def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | None) -> None:
     """Everything between the namespaces and the program: user, directory, environment, limits."""
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
             _write("/proc/self/oom_score_adj", str(process["oom_score_adj"]))
-    uid, gid, home = _user(process)
-    process["env"].setdefault("HOME", home)
+    process["env"].setdefault("HOME", process.get("home", "/"))
     _chdir(process, create_cwd)
-    _become(process, uid, gid)
+    if agent is not None:
+        interception.install(agent, process["capabilities"])
+    try:
+        identity.become(process)
+    except OSError as error:
+        raise LaunchError(f"unable to setup user {process['user']}:{process['gid']}: {os.strerror(error.errno or 0).lower()}") from error
 
 
-def _first_process(spec: dict[str, Any], report: int) -> NoReturn:
+def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | None) -> NoReturn:
     """In the forked child: the container's PID 1. Whatever fails is written to `report`."""
     try:
         reset_signals()
@@ -244,7 +201,7 @@ def _first_process(spec: dict[str, Any], report: int) -> NoReturn:
         from kubette.runtime import rootfs
 
         rootfs.build(spec)
-        prepare(process, create_cwd=not spec["root"]["readonly"])
+        prepare(process, create_cwd=not spec["root"]["readonly"], agent=agent)
         os.set_inheritable(report, False)
         close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
@@ -301,6 +258,14 @@ def _release_terminal() -> None:
     signal.signal(signal.SIGHUP, before)
 
 
+def _start_agent(path: str) -> socket.socket | None:
+    if path:
+        from kubette.runtime.one_id import agent
+
+        agent.start(path)
+    return interception.connect(path)
+
+
 def create(spec_path: str) -> int:
     """Make the container of a spec. Exit code 0 once its first process runs."""
     spec = _read(spec_path)
@@ -308,6 +273,7 @@ def create(spec_path: str) -> int:
         _release_terminal()
     read, report = os.pipe2(os.O_CLOEXEC)
     try:
+        agent = _start_agent(spec["process"].get("agent", ""))
         join_cgroups(spec["cgroups"])
         _enter_namespaces(spec["namespaces"])
         pid = os.fork()
@@ -316,7 +282,7 @@ def create(spec_path: str) -> int:
         return 1
     if pid == 0:
         os.close(read)
-        _first_process(spec, report)
+        _first_process(spec, report, agent)
     os.close(report)
     failure = b""
     while chunk := os.read(read, 4096):

@@ -48,6 +48,8 @@ class ContainerStatus:
     pid: int = 0
     uid: int = 0
     gid: int = 0
+    groups: list[int] = field(default_factory=list)
+    stop_signal: str = ""  # the image's, which may be removed before the container
     resources: dict[str, Any] = field(default_factory=dict)
 
     @property

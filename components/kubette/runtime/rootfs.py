@@ -1,51 +1,30 @@
 """A container's root tree, built by the launcher inside the container's own mount namespace.
 
-The root is a plain writable directory (the container's layer); the machine's system directories are laid into it read-only, `/usr` as an
+A real image brings its own (`image_tree`), and nothing of the machine's is in it.
+For one of the catalogue the root is a plain writable directory (the container's layer); the machine's system directories are laid into it read-only, `/usr` as an
 overlay so that an image's own files and volume mounts can lie inside it. Where the kernel forbids that overlay (an overlay below it
 already, an old kernel), a *skeleton* of links takes its place along the paths that must be writable. No mount made here is seen by the machine,
 and all of them go when the container's last process goes.
 """
 
+import contextlib
 import errno
 import os
 import stat
+import sys
 from typing import Any
 
-from kubette.runtime import syscalls
+from kubette.oci.layers import inside
+from kubette.runtime import image_tree, syscalls
 
 # Directories every node has and no image brings here: shared, read-only.
 SYSTEM_DIRECTORIES = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
 # Configuration of the host's programs without which they do not run; all else in /etc is the container's.
 SHARED_ETC = (
     "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "mime.types",
-    "terminfo", "protocols", "services", "python3.11",
+    "terminfo", "protocols", "services", f"python{sys.version_info.major}.{sys.version_info.minor}",
 )  # fmt: skip
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
-SYMLINKS_MAX = 40  # the kernel's own limit
-
-
-def inside(root: str, path: str) -> str:
-    """Where `path` lies under `root` with links followed *inside* it (upstream's SecureJoin): never outside of `root`."""
-    parts, done, links = path.split("/"), "", 0
-    while parts:
-        part = parts.pop(0)
-        if part in ("", "."):
-            continue
-        if part == "..":
-            done = os.path.dirname(done)
-            continue
-        candidate = f"{done}/{part}"
-        if os.path.islink(root + candidate):
-            links += 1
-            if links > SYMLINKS_MAX:
-                raise OSError(errno.ELOOP, f"too many levels of symbolic links in {path}")
-            target = os.readlink(root + candidate)
-            parts = target.split("/") + parts
-            if target.startswith("/"):
-                done = ""
-            continue
-        done = candidate
-    return root + done
 
 
 def _make_target(root: str, path: str, source: str) -> str:
@@ -254,18 +233,9 @@ def _hide(root: str, masked: list[str], readonly: list[str]) -> None:
             syscalls.bind(root + path, root + path, readonly=True)
 
 
-def build(spec: dict[str, Any]) -> None:
-    """Build the tree of `spec["root"]` and make it this mount namespace's root. The caller is alone in a new mount namespace."""
+def _lay_catalogue_image(spec: dict[str, Any]) -> None:
     tree = spec["root"]
-    # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by rshared volumes.
-    shared = any(m.get("propagation") == "rshared" for m in spec["mounts"])
-    syscalls.mount("", "/", "", syscalls.MS_REC | (syscalls.MS_SHARED if shared else syscalls.MS_SLAVE))
     layer, root = tree["layer"], tree["rootfs"]
-    os.makedirs(f"{layer}/root", exist_ok=True)
-    os.makedirs(root, exist_ok=True)
-    syscalls.bind(f"{layer}/root", root, recursive=False)
-    syscalls.mount("", root, "", syscalls.MS_PRIVATE)
-    os.chmod(root, 0o755)
     for path, mode in tree["directories"].items():
         os.makedirs(root + path, exist_ok=True)
         os.chmod(root + path, mode)
@@ -275,12 +245,35 @@ def build(spec: dict[str, Any]) -> None:
     for path in tree["binds"]:
         syscalls.bind(path, _make_target(root, path, path), readonly=True)
     _write_files(root, tree["files"])
+
+
+def build(spec: dict[str, Any]) -> None:
+    """Build the tree of `spec["root"]` and make it this mount namespace's root. The caller is alone in a new mount namespace."""
+    tree = spec["root"]
+    # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by rshared volumes.
+    shared = any(m.get("propagation") == "rshared" for m in spec["mounts"])
+    syscalls.mount("", "/", "", syscalls.MS_REC | (syscalls.MS_SHARED if shared else syscalls.MS_SLAVE))
+    layer, root = tree["layer"], tree["rootfs"]
+    os.makedirs(f"{layer}/root", exist_ok=True)
+    os.makedirs(root, exist_ok=True)
+    image = tree.get("image")
+    if image is None:
+        syscalls.bind(f"{layer}/root", root, recursive=False)
+    else:
+        image_tree.mount(image, layer, root)
+    syscalls.mount("", root, "", syscalls.MS_PRIVATE)
+    os.chmod(root, 0o755)
+    if image is None:
+        _lay_catalogue_image(spec)
+    mounts = [*(image_tree.volumes(image["volumes"], layer, root) if image else ()), *spec["mounts"]]
     _proc_and_sys(root, spec["namespaces"]["pid"] is not None, spec["privileged"])
     _devices(root, spec["privileged"], spec["shm"], spec["process"]["tty"])
-    _volumes(root, spec["mounts"])
+    _volumes(root, mounts)
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:
+        with contextlib.suppress(OSError):  # entering it will say what is wrong
+            os.makedirs(inside(root, spec["process"]["cwd"]), exist_ok=True)
         syscalls.remount_readonly(root)
-        if os.path.ismount(f"{root}/usr"):
+        if image is None and os.path.ismount(f"{root}/usr"):
             syscalls.remount_readonly(f"{root}/usr")
     syscalls.pivot_root(root)

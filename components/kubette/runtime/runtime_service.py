@@ -68,7 +68,6 @@ class RuntimeService:
             runtime_handlers=[
                 api_pb2.RuntimeHandler(name=name, features=api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True)) for name in ("", "runc")
             ],
-            # The images' own /etc/group has no members: only the pod gives groups, as the strict policy wants it.
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:

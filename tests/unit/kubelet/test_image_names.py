@@ -10,4 +10,3 @@ def test_image_names() -> None:
         "a.b:5000/nginx:latest",
         "n@sha256:0",
     ]
-    assert [images.registry_of(n) for n in ("nginx", "a/b", "ghcr.io/a/b")] == ["docker.io", "docker.io", "ghcr.io"]

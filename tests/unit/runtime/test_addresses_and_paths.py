@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from kubette.oci import layers
 from kubette.runtime import ipam, rootfs
 from kubette.runtime.errors import CriError
 
@@ -34,11 +35,11 @@ def test_no_link_in_a_container_leads_out_of_it(tmp_path: Path) -> None:
     (root / "var" / "run").symlink_to("/run")
     (root / "up").symlink_to("../../../..")
     (root / "loop").symlink_to("loop")
-    assert rootfs.inside(str(root), "/var/run/secrets") == f"{root}/run/secrets"
-    assert rootfs.inside(str(root), "/up/etc/passwd") == f"{root}/etc/passwd"
-    assert rootfs.inside(str(root), "/../../etc") == f"{root}/etc"
+    assert layers.inside(str(root), "/var/run/secrets") == f"{root}/run/secrets"
+    assert layers.inside(str(root), "/up/etc/passwd") == f"{root}/etc/passwd"
+    assert layers.inside(str(root), "/../../etc") == f"{root}/etc"
     with pytest.raises(OSError, match="symbolic links"):
-        rootfs.inside(str(root), "/loop/x")
+        layers.inside(str(root), "/loop/x")
 
 
 def test_directories_that_an_image_writes_into_are_made_in_the_upper_layer(tmp_path: Path) -> None:

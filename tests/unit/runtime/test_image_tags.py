@@ -2,7 +2,8 @@
 
 import pytest
 
-from kubette.runtime import image_catalogue, image_reference
+from kubette.oci import reference
+from kubette.runtime import image_catalogue
 
 CATALOGUE = image_catalogue.entries(image_catalogue.Host(has=lambda _: True))
 
@@ -92,12 +93,12 @@ MISTYPED = [
 
 @pytest.mark.parametrize("name", PUBLISHED)
 def test_what_people_write_is_there(name: str) -> None:
-    assert image_catalogue.find(CATALOGUE, image_reference.parse(name)) is not None
+    assert image_catalogue.find(CATALOGUE, reference.parse(name)) is not None
 
 
 @pytest.mark.parametrize("name", MISTYPED)
 def test_a_typing_error_is_no_tag(name: str) -> None:
-    assert image_catalogue.find(CATALOGUE, image_reference.parse(name)) is None
+    assert image_catalogue.find(CATALOGUE, reference.parse(name)) is None
 
 
 def test_the_rule_reads_as_one_line() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.runtime import image_reference
+from kubette.oci import reference
 
 
 @pytest.mark.parametrize(
@@ -20,11 +20,11 @@ from kubette.runtime import image_reference
     ],
 )
 def test_reference_is_normalised_as_docker_does(text: str, whole: str) -> None:
-    assert str(image_reference.parse(text)) == whole
-    assert str(image_reference.parse(whole)) == whole
+    assert str(reference.parse(text)) == whole
+    assert str(reference.parse(whole)) == whole
 
 
 @pytest.mark.parametrize("text", ["", "Nginx", "nginx:", "a//b", "nginx@sha256:12", "-a", "nginx:a b"])
 def test_what_is_no_reference_is_refused(text: str) -> None:
-    with pytest.raises(image_reference.InvalidReference, match="invalid reference format"):
-        image_reference.parse(text)
+    with pytest.raises(reference.InvalidReference, match="invalid reference format"):
+        reference.parse(text)

@@ -26,6 +26,19 @@ class Reference:
     tag: str = ""
     digest: str = ""
 
+    @property
+    def registry(self) -> str:
+        return self.repository.partition("/")[0]
+
+    @property
+    def path(self) -> str:
+        return self.repository.partition("/")[2]
+
+    @property
+    def key(self) -> str:
+        """The name under which the image is kept: beside a digest a tag means nothing."""
+        return f"{self.repository}@{self.digest}" if self.digest else str(self)
+
     def __str__(self) -> str:
         return self.repository + (f":{self.tag}" if self.tag else "") + (f"@{self.digest}" if self.digest else "")
 

@@ -1,0 +1,70 @@
+"""`kubette images [--prune]`: the one store of all clusters."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from kubette.cli import status, store_access
+from kubette.component_base.flags import FlagSet
+from kubette.machines import image_users, layout
+from kubette.oci import index, layers, store
+
+
+def flags() -> FlagSet:
+    flag_set = FlagSet("kubette images", "Show the images that were pulled or loaded; all clusters share them.")
+    flag_set.bool("prune", False, "Remove every image of which no cluster has a container.")
+    return flag_set
+
+
+def run(options: Any) -> int:
+    with store_access.entered("prune the image store" if options.prune else "read the image store") as kept:
+        if not (kept.root / "layers").exists():
+            print("No images.")
+        elif options.prune:
+            _prune(kept)
+        else:
+            _show(kept.root)
+    return 0
+
+
+def _show(root: Path) -> None:
+    contents, users = index.read(root), image_users.everywhere(layout.home())
+    rows = []
+    for image in contents.images.values():
+        clusters = ",".join(sorted({user.cluster for user in users if image.id in user.in_use}))
+        cells = (image.id.partition(":")[2][:13], _size(_bytes(root, image.layers)), "loaded" if image.loaded else "pulled", clusters or "-")
+        rows += [(name, *cells) for name in _shown(contents, image.id)]
+    print(status.table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
+    if present := [layer.name for layer in root.glob("layers/*")]:
+        print(f"{_size(_bytes(root, present))} in {root}; a layer is kept once.")
+
+
+def _prune(kept: store.Store) -> None:
+    removed = []
+    with kept.editing() as contents:
+        users = image_users.everywhere(layout.home())
+        contents.machines = {user.id: contents.machines[user.id] for user in users if user.id in contents.machines}
+        for image_id in contents.images.keys() - {image_id for user in users for image_id in user.in_use}:
+            removed += _shown(contents, image_id)
+            contents.remove(image_id)
+    freed = kept.sweep()
+    print(*(f"Deleted: {name}" for name in sorted(removed)), f"Total reclaimed space: {_size(freed)}", sep="\n")
+
+
+def _shown(contents: index.Index, image_id: str) -> list[str]:
+    names = contents.names_of(image_id)
+    return [name for name in names if "@" not in name] or sorted({f"{name.partition('@')[0]}:<none>" for name in names}) or ["<none>"]
+
+
+def _bytes(root: Path, names: Iterable[str]) -> int:
+    folders = {index.layer_path(root, name) for name in names}
+    return sum(layers.describe(str(folder)).bytes for folder in folders if index.is_whole(folder))
+
+
+def _size(count: float) -> str:
+    """Docker's: three digits, by thousands."""
+    for unit in ("B", "kB", "MB", "GB"):
+        if count < 999.5:
+            return f"{count:.3g}{unit}"
+        count /= 1000
+    return f"{count:.3g}TB"

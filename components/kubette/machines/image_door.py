@@ -1,0 +1,93 @@
+"""What answers a machine's runtime when it wants an image (`oci/door.py`), in a child of the supervisor that lives for one request.
+
+So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it is over.
+"""
+
+import contextlib
+import functools
+import ipaddress
+import json
+import os
+import signal
+import socket
+import struct
+import threading
+from concurrent import futures
+from dataclasses import asdict
+from typing import Any
+
+from kubette.machines import image_users, layout, namespaces, spec
+from kubette.oci import errors, hosts, pull, reference, store, transport
+from kubette.oci.credentials import Credentials
+
+REQUEST_BYTES_MAX = 4 << 20
+_INNER_NETWORKS = (f"{spec.SWITCH_ADDRESS}/{spec.PREFIX_LENGTH}", spec.POD_NETWORK, spec.SERVICE_NETWORK)
+
+
+def answer(connection: socket.socket, place: layout.Layout, offline: bool) -> None:
+    """Serve one request; the process is this function's alone."""
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+    with connection.makefile("rb") as lines:
+        request = json.loads(lines.readline(REQUEST_BYTES_MAX))
+    connection.settimeout(None)
+    answered = threading.Event()
+    threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
+    kept, pulling = store.Store(place.image_store), request["method"] == "pull"
+    try:
+        result = asdict(_pull(kept, request, connection, offline)) if pulling else _remove(kept, request)
+    except (errors.ImageError, OSError) as error:
+        result = {"error": errors.cause(error), "kind": type(error).__name__}
+    except Exception as error:  # the pod's event is where someone looks
+        result = {"error": repr(error), "kind": ""}
+    answered.set()
+    connection.sendall(json.dumps(result).encode() + b"\n")
+    if pulling:
+        kept.sync()
+    else:
+        kept.sweep()
+
+
+def _end_with_client(connection: socket.socket, answered: threading.Event) -> None:
+    with contextlib.suppress(OSError):
+        connection.recv(1)
+    if not answered.is_set():
+        os._exit(0)  # the store is made for being left at any moment
+
+
+def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, offline: bool) -> pull.Outcome:
+    image = reference.parse(request["image"])
+    if request["silence"]:
+        return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
+    pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    way = transport.Transport(offline, request["patience_s"], functools.partial(_inner, pid, request["names"]))
+    places = pull.repositories(image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]))
+    return pull.pull(kept, image, places, request["machine"])
+
+
+def _inner(pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:
+    """A registry that runs in the cluster is reached from the machine that asks."""
+    try:
+        address = ipaddress.ip_address(names.get(name, name))
+    except ValueError:
+        return None
+    if not any(address in ipaddress.ip_network(network, strict=False) for network in _INNER_NETWORKS):
+        return None
+
+    def make() -> socket.socket:
+        with open(f"/proc/{pid}/ns/net") as namespace:
+            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWNET)
+        return socket.socket()
+
+    with futures.ThreadPoolExecutor(1) as once:  # an ordinary user's thread cannot come back to the host's network
+        return once.submit(make).result(), str(address)
+
+
+def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
+    """With its last machine an image leaves the disk, unless it could not be fetched again."""
+    image_id, users = request["image_id"], image_users.everywhere(kept.root.parent)
+    with kept.editing() as contents:
+        contents.machines.get(request["machine"], {}).pop(image_id, None)
+        wanted = any(image_id in user.in_use or image_id in contents.machines.get(user.id, {}) for user in users)
+        if not wanted and image_id in contents.images and not contents.images[image_id].loaded:
+            contents.remove(image_id)
+    return {}

@@ -1,0 +1,46 @@
+"""The machines of all clusters as users of the image store, by what stands on their disks (`oci/door.py`)."""
+
+import os
+import stat
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.machines import layout
+from kubette.oci import door, layers
+
+FILE_BYTES_MAX = 1 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class User:
+    cluster: str
+    id: str
+    in_use: frozenset[str]
+    no_overlay: str
+
+
+def of(place: layout.Layout) -> list[User]:
+    return [
+        User(
+            place.root.name,
+            _read(root, door.MACHINE_ID),
+            frozenset(_read(root, f"{door.RUNTIME_ROOT}/{door.IN_USE}").split()),
+            _read(root, f"{door.RUNTIME_ROOT}/{door.NO_OVERLAY}"),
+        )
+        for root in sorted(place.root.glob("machines/*"))
+    ]
+
+
+def everywhere(home: Path) -> list[User]:
+    return [user for found in sorted(home.glob("*/cluster.json")) for user in of(layout.Layout(found.parent))]
+
+
+def _read(root: Path, name: str) -> str:
+    try:
+        path = layers.inside(str(root), name)
+        if not stat.S_ISREG(os.lstat(path).st_mode):
+            return ""
+        with open(path, errors="replace") as file:
+            return file.read(FILE_BYTES_MAX).strip()
+    except OSError:
+        return ""

@@ -1,0 +1,139 @@
+"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a folder."""
+
+import contextlib
+import functools
+import os
+import posixpath
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any
+
+from kubette.oci import layers, manifests, reference, store, streams
+from kubette.oci.errors import ImageError
+
+
+@dataclass(frozen=True, slots=True)
+class Packed:
+    """An image that is still in its archive. `digest` is its manifest's, where it has one."""
+
+    names: list[reference.Reference]
+    digest: str
+    configuration: manifests.Configuration
+    sources: list[store.Source]
+
+
+class _Tar:
+    """Members are read in place, by several threads."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._fd = file.fileno()
+        try:
+            self._members = {posixpath.normpath(f"/{one.name.lstrip('/')}"): one for one in tarfile.TarFile(fileobj=file)}
+        except tarfile.TarError as error:
+            raise ImageError(f"not a whole tar archive: {error}") from error
+
+    def _link_at(self, path: str) -> str | None:
+        found = self._members.get(path)
+        return None if found is None else found.linkname if found.issym() else f"/{found.linkname}" if found.islnk() else None
+
+    def size(self, name: str) -> int | None:
+        found = self._members.get(layers.resolve(name, self._link_at))
+        return found.size if found is not None and found.isreg() else None
+
+    def pieces(self, name: str) -> streams.Pieces:
+        found = self._members[layers.resolve(name, self._link_at)]
+        for offset in range(0, found.size, streams.PIECE_BYTES):
+            yield os.pread(self._fd, min(streams.PIECE_BYTES, found.size - offset), found.offset_data + offset)
+
+
+class _Folder:
+    def __init__(self, path: Path) -> None:
+        self._inside = functools.partial(layers.inside, str(path))
+
+    def size(self, name: str) -> int | None:
+        return os.path.getsize(self._inside(name)) if os.path.isfile(self._inside(name)) else None
+
+    def pieces(self, name: str) -> streams.Pieces:
+        with open(self._inside(name), "rb") as file:
+            yield from streams.of_file(file)
+
+
+@contextlib.contextmanager
+def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
+    """The images of a file, a folder or a stream. What cannot be read in place passes through a nameless file in `scratch`."""
+    with contextlib.ExitStack() as stack:
+        if isinstance(source, Path) and source.is_dir():
+            yield _images(_Folder(source))
+            return
+        file = stack.enter_context(source.open("rb")) if isinstance(source, Path) else source
+        if not file.seekable() or streams.is_compressed(os.pread(file.fileno(), 4, 0)):
+            plain = stack.enter_context(tempfile.TemporaryFile(dir=scratch))
+            plain.writelines(streams.uncompressed(streams.of_file(file)))
+            plain.seek(0)
+            file = plain
+        yield _images(_Tar(file))
+
+
+def _images(files: _Tar | _Folder) -> list[Packed]:
+    platform = manifests.platform_of(os.uname().machine)
+    # Docker writes both since release 25; its own list names just what the archive holds, the index also platforms that were left out.
+    if files.size("manifest.json") is not None and isinstance(entries := manifests.document(_read(files, "manifest.json")), list):
+        found = [_of_docker(files, entry, platform) for entry in entries]
+    elif files.size("index.json") is not None:
+        entries = manifests.member(manifests.document(_read(files, "index.json")), "manifests", list)
+        found = [_of_layout(files, entry, platform) for entry in entries]
+    else:
+        raise ImageError("unrecognized image format: it has neither Docker's manifest.json nor OCI's index.json")
+    if not found:
+        raise ImageError("it holds no image")
+    return found
+
+
+def _of_docker(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
+    sources = [_source(files, str(name), "") for name in manifests.member(entry, "Layers", list)]
+    configuration = manifests.configuration(_read(files, manifests.member(entry, "Config", str)), platform, len(sources))
+    return Packed([_name(str(name)) for name in manifests.member(entry, "RepoTags", list)], "", configuration, sources)
+
+
+def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
+    def document(digest: str) -> bytes:
+        return manifests.verified(_read(files, _blob_path(digest)), digest)
+
+    digest = manifests.blob(entry).digest
+    config, blobs = manifests.descend(document(digest), platform, document)
+    annotations = manifests.member(entry, "annotations", dict)
+    name = manifests.member(annotations, "io.containerd.image.name", str) or manifests.member(annotations, "org.opencontainers.image.ref.name", str)
+    names = [_name(name)] if ":" in name or "/" in name else []  # else it is a tag of nothing
+    sources = [_source(files, _blob_path(blob.digest), blob.digest) for blob in blobs]
+    return Packed(names, digest, manifests.configuration(document(config.digest), platform, len(blobs)), sources)
+
+
+def _blob_path(digest: str) -> str:
+    return "blobs/" + digest.replace(":", "/")
+
+
+def _name(text: str) -> reference.Reference:
+    try:
+        return reference.parse(text)
+    except reference.InvalidReference as error:
+        raise ImageError(f'failed to parse image reference "{text}": {error}') from error
+
+
+def _size(files: _Tar | _Folder, name: str) -> int:
+    size = files.size(name)
+    if size is None:
+        raise ImageError(f"{name}: not found")
+    return size
+
+
+def _source(files: _Tar | _Folder, name: str, digest: str) -> store.Source:
+    return store.Source(manifests.Blob(digest, _size(files, name)), lambda _: files.pieces(name))
+
+
+def _read(files: _Tar | _Folder, name: str) -> bytes:
+    if _size(files, name) > manifests.DOCUMENT_BYTES_MAX:
+        raise ImageError(f"{name} has more than {manifests.DOCUMENT_BYTES_MAX} bytes")
+    return b"".join(files.pieces(name))

@@ -1,0 +1,55 @@
+"""Pure: what opens a registry, as Docker's config.json and a pull secret write it down, and which entry is for which image."""
+
+import base64
+import fnmatch
+from dataclasses import dataclass, field
+
+from kubette.oci import manifests, reference
+from kubette.oci.errors import ImageError
+
+_DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    username: str = ""
+    password: str = field(default="", repr=False)
+    identity_token: str = field(default="", repr=False)  # OAuth's refresh token
+    registry_token: str = field(default="", repr=False)  # a bearer token, ready for use
+
+    def __bool__(self) -> bool:
+        return bool(self.username or self.password or self.identity_token or self.registry_token)
+
+
+def of_entry(entry: object) -> Credentials:
+    if not isinstance(entry, dict):
+        raise ImageError("an entry of auths is not an object")
+    username, password, joined, identity, registry = (
+        str(entry.get(key) or "") for key in ("username", "password", "auth", "identitytoken", "registrytoken")
+    )
+    if joined:
+        try:
+            username, password = base64.b64decode(joined + "==").decode().split(":", 1)
+        except ValueError:
+            raise ImageError("unable to parse auth field, must be formatted as base64(username:password)") from None
+    return Credentials(username, password, identity, registry)
+
+
+def _parts(address: str) -> tuple[list[str], str, str]:
+    """Labels of the host's name, port and path."""
+    host, _, path = address.split("://")[-1].partition("/")
+    name, _, port = (reference.DEFAULT_DOMAIN if host in _DOCKER_HUB else host).partition(":")
+    return name.split("."), port, path[3:] if f"{path}/".startswith(("v1/", "v2/")) else path
+
+
+def covers(address: str, repository: str) -> bool:
+    """The rule of the kubelet's keyring: `*` stands for one label, the port is the same, the path is a beginning."""
+    (patterns, port, prefix), (labels, its_port, path) = _parts(address), _parts(repository)
+    return len(patterns) == len(labels) and all(map(fnmatch.fnmatchcase, labels, patterns)) and port == its_port and path.startswith(prefix)
+
+
+def matching(config: object, repository: str) -> list[Credentials]:
+    """The entries of a config.json for a repository, the most specific first."""
+    entries = manifests.member(config, "auths", dict)
+    addresses = sorted((address for address in entries if covers(address, repository)), key=_parts, reverse=True)
+    return [found for address in addresses if (found := of_entry(entries[address]))]

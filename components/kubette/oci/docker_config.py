@@ -1,0 +1,43 @@
+"""What `docker login` has left on the host: config.json, and the credential helpers that it names."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+from kubette.oci import credentials, errors, manifests
+from kubette.oci.credentials import Credentials
+from kubette.oci.errors import ImageError
+
+HELPER_TIMEOUT_S = 30.0
+_DOCKER_HUB = "https://index.docker.io/v1/"  # the name under which Docker files it
+
+
+def lookup(repository: str) -> Credentials:
+    """Read anew each time: a login counts at once. Raises ImageError."""
+    path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
+    try:
+        config = json.loads(path.read_bytes())
+        own = [name for address, name in manifests.member(config, "credHelpers", dict).items() if credentials.covers(address, repository)]
+        helper = own[0] if own else manifests.member(config, "credsStore", str)
+        written = next(iter(credentials.matching(config, repository)), Credentials())
+    except FileNotFoundError:
+        return Credentials()
+    except (OSError, ValueError, ImageError) as error:
+        raise ImageError(f"cannot read {path}: {errors.cause(error)}") from error
+    server = _DOCKER_HUB if credentials.covers(_DOCKER_HUB, repository) else repository.partition("/")[0]
+    return (_ask(f"docker-credential-{helper}", server) if helper else None) or written
+
+
+def _ask(program: str, server: str) -> Credentials:
+    try:
+        done = subprocess.run([program, "get"], input=server, capture_output=True, text=True, timeout=HELPER_TIMEOUT_S, check=False)
+        if done.returncode and "credentials not found" in done.stdout:
+            return Credentials()
+        if done.returncode:
+            raise ImageError((done.stderr or done.stdout).strip()[:200] or f"exit status {done.returncode}")
+        answer = json.loads(done.stdout)
+        username, secret = manifests.member(answer, "Username", str), manifests.member(answer, "Secret", str)
+    except (OSError, ValueError, ImageError, subprocess.TimeoutExpired) as error:
+        raise ImageError(f"error getting credentials from {program}: {errors.cause(error)}") from error
+    return Credentials(identity_token=secret) if username == "<token>" else Credentials(username, secret)

@@ -1,0 +1,19 @@
+"""Pure: what a machine's runtime and the host agree on about images; the paths are the machine's.
+
+At `SOCKET` one JSON object on a line is answered by one; who hangs up has called the work off.
+
+    {"method": "pull", "machine", "image", "credentials", "hosts", "names", "patience_s", "silence"}  ->  {"image_id", "source", "silent"}
+    {"method": "remove", "machine", "image_id"}                                                       ->  {}
+    either                                                                                            ->  {"error", "kind"}
+
+`hosts` is what the machine's certs.d says, `names` its /etc/hosts; with `silence`, a registry's recent failure, only the store is looked at.
+`kind` is the name of a class of `errors`.
+"""
+
+SOCKET = "/run/kubette/images.sock"
+STORE = "/var/lib/kubette/images"  # read-only
+MACHINE_ID = "/etc/machine-id"
+# Below the runtime's root, written by it and read by the host, also while the machine has no power.
+RUNTIME_ROOT = "/var/lib/containerd"
+IN_USE = "images-in-use"  # the ids of the images that containers are made of, one a line
+NO_OVERLAY = "no-overlay"  # why a container's tree had to be copied

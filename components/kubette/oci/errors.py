@@ -1,0 +1,38 @@
+"""Pure: why an image cannot be had. The texts are containerd's, with the cause behind them."""
+
+
+class ImageError(Exception):
+    """The text is for the user."""
+
+    def within(self, doing: str) -> "ImageError":
+        """The same kind of error, with what was being done in front of it."""
+        return type(self)(f"{doing}: {self}")
+
+
+class NotFound(ImageError):
+    """The registry does not have it, or not for this platform."""
+
+
+class Denied(ImageError):
+    """The registry wants other credentials; most say so of a repository that does not exist too."""
+
+
+class Unreachable(ImageError):
+    """No connection came about."""
+
+
+class Offline(Unreachable):
+    """None was tried: nothing is to leave the computer."""
+
+
+class Silent(Unreachable):
+    """No connection came about, and finding that out took all the time there was."""
+
+
+def cause(error: BaseException) -> str:
+    """As Go words a failure of the system: `no space left on device`."""
+    if isinstance(error, TimeoutError):
+        return "i/o timeout"
+    if isinstance(error, OSError) and error.strerror:
+        return error.strerror[0].lower() + error.strerror[1:]
+    return str(error) or type(error).__name__

@@ -1,0 +1,98 @@
+"""Where a registry's images are asked for, and whom to trust there: containerd's `certs.d/HOST/hosts.toml`, or Docker's certificate files in its place."""
+
+import ipaddress
+import urllib.parse
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from kubette.oci import errors, manifests, reference
+from kubette.oci.errors import ImageError
+
+FOLDERS = (Path("/etc/containerd/certs.d"), Path("/etc/docker/certs.d"))
+DOCKER_HUB = "registry-1.docker.io"
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """A registry or a mirror of it. Certificates and keys are PEM texts: they travel from a machine to the host."""
+
+    url: str  # up to and including /v2
+    capabilities: list[str] = field(default_factory=lambda: ["pull", "resolve"])
+    authorities: str = ""
+    client: str = ""
+    skip_verify: bool = False
+    plain_too: bool = False  # it may turn out to speak no TLS
+    headers: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def name(self) -> str:
+        return urllib.parse.urlsplit(self.url).netloc
+
+
+def is_loopback(hostname: str) -> bool:
+    try:
+        return ipaddress.ip_address(hostname).is_loopback
+    except ValueError:
+        return hostname == "localhost" or hostname.endswith(".localhost")
+
+
+def default(registry: str) -> Host:
+    if registry == reference.DEFAULT_DOMAIN:
+        return Host(f"https://{DOCKER_HUB}/v2")
+    local = is_loopback(registry.partition(":")[0])
+    return Host(f"https://{registry}/v2", skip_verify=local, plain_too=local)
+
+
+def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
+    """Mirrors in their order, then the registry itself; empty where no folder says anything of it."""
+    names = [registry.replace(":", "_") + "_"] if ":" in registry else []
+    for place in (folder / name for folder in folders for name in (*names, registry, "_default")):
+        try:
+            if (place / "hosts.toml").exists():
+                return _of_file(place, registry)
+            if place.is_dir():
+                pairs = [[one.name, one.with_suffix(".key").name] for one in sorted(place.glob("*.cert"))]
+                return [_host(place, default(registry).url, {"ca": [one.name for one in sorted(place.glob("*.crt"))], "client": pairs})]
+        except PermissionError:
+            continue  # root's own settings
+        except OSError as error:
+            raise ImageError(f"failed to load {place}: open {error.filename}: {errors.cause(error)}") from error
+        except (ValueError, ImageError) as error:
+            raise ImageError(f"failed to decode {place}/hosts.toml: {error}") from error
+    return []
+
+
+def _of_file(place: Path, registry: str) -> list[Host]:
+    import tomllib
+
+    settings = tomllib.loads((place / "hosts.toml").read_text())
+    mirrors = [_host(place, address, own) for address, own in manifests.member(settings, "host", dict).items()]
+    if settings.keys() <= {"host"}:
+        return [*mirrors, default(registry)]
+    return [*mirrors, _host(place, manifests.member(settings, "server", str) or default(registry).url, settings)]
+
+
+def _host(place: Path, address: str, settings: Any) -> Host:
+    parts = urllib.parse.urlsplit(address if "://" in address else f"https://{address}")
+    path = parts.path.rstrip("/")
+    if not manifests.member(settings, "override_path", bool) and not path.endswith("/v2"):
+        path += "/v2"
+    clients = _listed(settings.get("client"))
+    return Host(
+        url=f"{parts.scheme}://{DOCKER_HUB if parts.netloc == reference.DEFAULT_DOMAIN else parts.netloc}{path}",
+        capabilities=[str(one).lower() for one in manifests.member(settings, "capabilities", list)] or ["pull", "resolve"],
+        authorities=_contents(place, settings.get("ca")),
+        client=_contents(place, clients[0]) if clients else "",
+        skip_verify=manifests.member(settings, "skip_verify", bool),
+        headers={name: ", ".join(map(str, _listed(value))) for name, value in manifests.member(settings, "header", dict).items()},
+    )
+
+
+def _listed(value: Any) -> list[Any]:
+    return value if isinstance(value, list) else [value] if value else []
+
+
+def _contents(place: Path, names: Any) -> str:
+    return "\n".join((place / str(name)).read_text() for name in _listed(names) if name)

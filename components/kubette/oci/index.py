@@ -1,0 +1,89 @@
+"""The store's table of contents, one file that is replaced whole: which images there are, by which names, and which machine has which."""
+
+import json
+import os
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from kubette.oci import manifests
+from kubette.oci.errors import ImageError
+from kubette.stdx import files
+
+FILE = "index.json"
+UNSYNCED = "unsynced"  # in a layer's folder until its files are known to be on the disk; holds the id of the boot that wrote them
+
+
+@dataclass(slots=True)
+class Image:
+    configuration: manifests.Configuration
+    layers: list[str]  # names of folders, the lowest first
+    size: int  # as it was packed
+    owners: str  # `id_maps.fingerprint` of who unpacked it
+    directories: dict[str, list[int]]  # `Stack.covered_directories`
+    notes: list[str]
+    loaded: bool = False  # from an archive: it cannot be fetched again
+
+    @property
+    def id(self) -> str:
+        return self.configuration.id
+
+
+@dataclass(slots=True)
+class Index:
+    """Names are whole references, with a tag or with a digest; machines go by their machine id."""
+
+    images: dict[str, Image] = field(default_factory=dict)
+    names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
+    machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # a machine's images, with the names they have there
+
+    def add(self, image: Image, names: list[str], machines: list[str]) -> None:
+        """A name that meant another image moves; that one stays, maybe without a name."""
+        self.images[image.id] = image
+        self.names.update(dict.fromkeys(names, image.id))
+        for machine in machines:
+            held = {key: [name for name in known if name not in names] for key, known in self.machines.get(machine, {}).items()}
+            self.machines[machine] = {**held, image.id: [*held.get(image.id, []), *names]}
+
+    def remove(self, image_id: str) -> None:
+        self.images.pop(image_id, None)
+        for held in self.machines.values():
+            held.pop(image_id, None)
+        self.names = {name: meant for name, meant in self.names.items() if meant != image_id}
+
+    def names_of(self, image_id: str) -> list[str]:
+        return [name for name, meant in self.names.items() if meant == image_id]
+
+
+def read(store: Path) -> Index:
+    try:
+        found = json.loads((store / FILE).read_text())
+        images = {key: Image(**{**one, "configuration": manifests.Configuration(**one["configuration"])}) for key, one in found["images"].items()}
+        return Index(images, found["names"], found["machines"])
+    except FileNotFoundError:
+        return Index()
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise ImageError(f"cannot read {store / FILE}: {error}; without this file the store begins anew") from error
+
+
+def write(store: Path, index: Index) -> None:
+    files.write_atomic(store / FILE, json.dumps(asdict(index)), durable=True)
+
+
+def layer_path(store: Path, name: str) -> Path:
+    return store / "layers" / name
+
+
+def boot_id() -> str:
+    return Path("/proc/sys/kernel/random/boot_id").read_text()
+
+
+def is_whole(layer: Path) -> bool:
+    """Whether a layer is there, and no power cut came between its writing and the disk."""
+    try:
+        return (layer / UNSYNCED).read_text() == boot_id()
+    except FileNotFoundError:
+        return os.path.exists(layer / "layer.json")
+
+
+def is_usable(store: Path, image: Image, owners: str) -> bool:
+    return image.owners == owners and all(is_whole(layer_path(store, name)) for name in image.layers)

@@ -1,0 +1,150 @@
+"""Pure: an image's documents: index, manifest and configuration (OCI's image-spec, Docker's schema 2). Nothing in them is trusted."""
+
+import hashlib
+import json
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.oci.errors import ImageError, NotFound
+
+MEDIA_TYPES = (
+    "application/vnd.docker.distribution.manifest.v2+json",
+    "application/vnd.docker.distribution.manifest.list.v2+json",
+    "application/vnd.oci.image.manifest.v1+json",
+    "application/vnd.oci.image.index.v1+json",
+)
+DOCUMENT_BYTES_MAX = 8 << 20
+NESTING_MAX = 4
+LAYERS_MAX = 500  # overlayfs's own limit
+_DIGEST = re.compile(r"sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128}")
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+_BASELINES = ("", "v1", "v8")  # the variants that every processor of an architecture runs
+
+
+@dataclass(frozen=True, slots=True)
+class Blob:
+    """A descriptor. Docker's older archives name no digest of a layer as it is packed: there it is empty."""
+
+    digest: str
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class Configuration:
+    """`diff_ids` are the digests of the layers' uncompressed archives, the lowest first."""
+
+    id: str
+    diff_ids: list[str]
+    entrypoint: list[str]
+    command: list[str]
+    env: list[str]
+    volumes: list[str]
+    user: str
+    working_dir: str
+    stop_signal: str
+
+
+def platform_of(machine: str) -> str:
+    """`linux/amd64` for what `uname -m` calls x86_64."""
+    return f"linux/{_ARCHITECTURES.get(machine, machine)}"
+
+
+def digest_of(content: bytes, like: str = "sha256:") -> str:
+    algorithm = like.partition(":")[0]
+    return f"{algorithm}:{hashlib.new(algorithm, content).hexdigest()}"
+
+
+def checked_digest(text: object) -> str:
+    """Digests become names of files and parts of addresses."""
+    if not isinstance(text, str) or not _DIGEST.fullmatch(text):
+        raise ImageError(f"invalid checksum digest format: {text!r:.160}")
+    return text
+
+
+def verified(content: bytes, digest: str) -> bytes:
+    if (found := digest_of(content, checked_digest(digest))) != digest:
+        raise mismatch(found, digest)
+    return content
+
+
+def mismatch(found: str, expected: str) -> ImageError:
+    return ImageError(f"unexpected commit digest {found}, expected {expected}: failed precondition")
+
+
+def document(content: bytes) -> Any:
+    try:
+        return json.loads(content)
+    except (ValueError, RecursionError) as error:
+        raise ImageError(f"failed to unmarshal {content[:40]!r}: {error}") from error
+
+
+def member(parent: object, name: str, kind: type) -> Any:
+    """A member of an object, of that type; the empty one where it is absent or null."""
+    if not isinstance(parent, dict):
+        raise ImageError(f"failed to unmarshal: expected an object with {name}, found {parent!r:.40}")
+    value = parent.get(name)
+    if value is not None and not isinstance(value, kind):
+        raise ImageError(f"failed to unmarshal: {name} cannot be {value!r:.40}")
+    return value or kind()
+
+
+def blob(descriptor: object) -> Blob:
+    return Blob(checked_digest(member(descriptor, "digest", str)), member(descriptor, "size", int))
+
+
+def descend(content: bytes, platform: str, fetch: Callable[[str], bytes]) -> tuple[Blob, list[Blob]]:
+    """Configuration and layers for a platform, from a manifest or an index; `fetch` answers a manifest by its digest."""
+    for _ in range(NESTING_MAX):
+        found = document(content)
+        if member(found, "schemaVersion", int) == 1:
+            raise ImageError('media type "application/vnd.docker.distribution.manifest.v1+prettyjws" is no longer supported: rebuild the image')
+        if "manifests" not in found:
+            return blob(member(found, "config", dict)), [blob(layer) for layer in member(found, "layers", list)]
+        digest = _choose(member(found, "manifests", list), platform)
+        content = verified(fetch(digest), digest)
+    raise ImageError(f"indexes are nested more than {NESTING_MAX} deep")
+
+
+def _choose(entries: list[Any], platform: str) -> str:
+    offered = [(member(entry, "platform", dict), blob(entry).digest) for entry in entries]
+    fitting = [(named, digest) for named, digest in offered if not named or _platform(named) == platform]
+    if not fitting:
+        raise _wrong_platform({_platform(named) for named, _ in offered} - {"unknown/unknown"}, platform)
+    return min(fitting, key=lambda one: (not one[0], member(one[0], "variant", str) not in _BASELINES))[1]
+
+
+def _platform(named: object) -> str:
+    architecture = member(named, "architecture", str)
+    return f"{member(named, 'os', str) or 'linux'}/{_ARCHITECTURES.get(architecture, architecture)}"
+
+
+def _wrong_platform(offered: set[str], platform: str) -> NotFound:
+    return NotFound(
+        f"no match for platform in manifest: not found (the image is for {', '.join(sorted(offered)) or 'none'}, this machine is {platform})"
+    )
+
+
+def configuration(content: bytes, platform: str, layers: int) -> Configuration:
+    """What an image of so many layers says of itself."""
+    found = document(content)
+    if member(found, "architecture", str) and _platform(found) != platform:
+        raise _wrong_platform({_platform(found)}, platform)
+    diff_ids = [checked_digest(one) for one in member(member(found, "rootfs", dict), "diff_ids", list)]
+    if len(diff_ids) != layers:
+        raise ImageError("mismatched image rootfs and manifest layers")
+    if layers > LAYERS_MAX:
+        raise ImageError(f"max depth exceeded: the image has {layers} layers")
+    run = member(found, "config", dict)
+    return Configuration(
+        id=digest_of(content),
+        diff_ids=diff_ids,
+        entrypoint=[str(word) for word in member(run, "Entrypoint", list)],
+        command=[str(word) for word in member(run, "Cmd", list)],
+        env=[str(pair) for pair in member(run, "Env", list)],
+        volumes=sorted(member(run, "Volumes", dict)),
+        user=member(run, "User", str),
+        working_dir=member(run, "WorkingDir", str),
+        stop_signal=member(run, "StopSignal", str),
+    )

@@ -1,0 +1,122 @@
+"""From a name to an image in the store: mirrors in their order, only the layers that are missing, and the store's own copy when no registry helps."""
+
+import functools
+import os
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+from kubette.oci import docker_config, hosts, index, manifests, registry, store, streams, transport
+from kubette.oci.credentials import Credentials
+from kubette.oci.errors import Denied, ImageError, NotFound, Offline, Silent, Unreachable
+from kubette.oci.reference import Reference
+
+STALLS_MAX = 4  # attempts in a row that bring no byte
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    image_id: str
+    source: str  # in words, for the pull's event
+    silent: bool = False  # the registry was waited for in vain
+
+
+def repositories(image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials) -> list[registry.Repository]:
+    """Where to ask. What the machine knows and the pod gives comes before the host's own settings."""
+    own = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "containerd/certs.d"
+    places = known or hosts.configured(image.registry, [own, *hosts.FOLDERS]) or [hosts.default(image.registry)]
+
+    def credentials(host: hosts.Host) -> Credentials:
+        return given or docker_config.lookup(f"{host.name}/{image.path}")
+
+    return [registry.Repository(way, host, image, functools.partial(credentials, host)) for host in places]
+
+
+def pull(kept: store.Store, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
+    """Give a machine an image. Raises ImageError; Unreachable only when no registry has said a word."""
+    resolvers = [place for place in places if ("pull" if image.digest else "resolve") in place.host.capabilities]
+    try:
+        answering, digest = _first(resolvers, lambda place: (place, place.resolve(image.digest or image.tag)))
+    except ImageError as error:
+        return stored_copy(kept, image, machine, error.within(f'failed to resolve reference "{image}"'))
+    # Who has just failed is not waited for again with each layer.
+    failed = resolvers[: resolvers.index(answering)]
+    sources = [place for place in places if "pull" in place.host.capabilities and place not in failed]
+    by_digest = f"{image.repository}@{digest}"
+    with kept.adding():
+        try:
+            found = kept.find(by_digest) or _fetch(kept, sources, digest)
+        except Unreachable as error:
+            raise ImageError(f"failed to copy: {error}") from error
+        with kept.editing() as contents:
+            contents.add(found, list(dict.fromkeys([image.key, by_digest])), [machine])
+    waited_s = sum(place.waited_s for place in places)
+    return Outcome(found.id, answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""))
+
+
+def stored_copy(kept: store.Store, image: Reference, machine: str, failure: ImageError) -> Outcome:
+    """What the name meant last, if its registry is out of reach; or what was loaded under a name that no registry has. Else raises `failure`."""
+    found = kept.find(image.key)
+    if found is None or not (isinstance(failure, Unreachable) or (found.loaded and isinstance(failure, NotFound | Denied))):
+        raise failure
+    with kept.editing() as contents:
+        if found.id not in contents.images:
+            raise failure
+        digests = [name for name in contents.names_of(found.id) if name.startswith(f"{image.repository}@")]
+        contents.add(found, list(dict.fromkeys([image.key, *digests])), [machine])
+    why = "the cluster is offline" if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
+    source = "kubette load" if found.loaded else f"the image store, because {why}"
+    return Outcome(found.id, source, isinstance(failure, Silent))
+
+
+def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Repository], T]) -> T:
+    failures = []
+    for place in places:
+        try:
+            return ask(place)
+        except ImageError as error:
+            failures.append(error)
+    raise _most_telling(failures)
+
+
+def _most_telling(failures: Sequence[ImageError]) -> ImageError:
+    """An answer says more than none, and the registry's more than a mirror's."""
+    if not failures:
+        return NotFound("no hosts with that capability in hosts.toml: not found")
+    return min(reversed(failures), key=lambda error: isinstance(error, Unreachable))
+
+
+def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str) -> index.Image:
+    def document(kind: str, wanted: str) -> bytes:
+        return _first(places, lambda place: manifests.verified(place.document(f"{kind}/{wanted}"), wanted))
+
+    platform = manifests.platform_of(os.uname().machine)
+    config, blobs = manifests.descend(document("manifests", digest), platform, functools.partial(document, "manifests"))
+    configuration = manifests.configuration(document("blobs", config.digest), platform, len(blobs))
+    sources = [store.Source(blob, functools.partial(_download, places, blob)) for blob in blobs]
+    return kept.unpack(configuration, sources)
+
+
+def _download(places: Sequence[registry.Repository], blob: manifests.Blob, spool: Path) -> streams.Pieces:
+    """A blob from its beginning. What arrives is also written to `spool`, so that a later pull goes on where this one broke."""
+    with spool.open("a+b") as file:
+        file.seek(0)
+        yield from streams.of_file(file)
+        stalls = 0
+        while (before := file.tell()) < blob.size:
+            failures = []
+            for place in places:
+                try:
+                    for piece in place.blob(blob, file.tell()):
+                        file.write(piece)
+                        yield piece
+                    return
+                except ImageError as error:
+                    failures.append(error)
+            stalls = stalls + 1 if file.tell() == before else 0
+            if stalls == STALLS_MAX or all(isinstance(error, NotFound | Denied) for error in failures):
+                raise store.Interrupted(f"failed to copy: {_most_telling(failures)}")
+            time.sleep(0.1 * stalls**2)

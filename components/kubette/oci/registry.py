@@ -1,0 +1,209 @@
+"""One repository at one registry or mirror: the reading half of OCI's distribution-spec, with Docker's token authentication."""
+
+import contextlib
+import email.utils
+import http.client
+import json
+import re
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable
+
+import kubette
+from kubette.oci import errors, hosts, manifests, streams, transport
+from kubette.oci.credentials import Credentials
+from kubette.oci.errors import Denied, ImageError, NotFound
+from kubette.oci.reference import Reference
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+REDIRECTS_MAX = 10
+RETRIES_MAX = 4
+WAIT_S_MAX = 120.0  # for one request; a kubelet's other pulls stand behind it
+_REDIRECTS = (301, 302, 303, 307, 308)
+_PASSING = (408, 500, 502, 503, 504)
+_PARAMETER = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s,]*))')
+_DENIED = "pull access denied, repository does not exist or may require authorization"
+
+Response = http.client.HTTPResponse
+
+
+class Repository:
+    """Used by several threads. `credentials` is called when the registry asks who we are."""
+
+    def __init__(self, way: transport.Transport, host: hosts.Host, image: Reference, credentials: Callable[[], Credentials]) -> None:
+        self.host = host
+        self.waited_s = 0.0  # because of 429
+        self._transport, self._image, self._credentials = way, image, credentials
+        self._base = f"{host.url}/{image.path}"
+        # A mirror of several registries is told which one is meant.
+        self._query = "" if host.name == hosts.default(image.registry).name else f"?ns={urllib.parse.quote(image.registry)}"
+        self._authorization = ""
+        self._credentials_trouble = ""
+        self._authorizing = threading.Lock()
+
+    def resolve(self, tag_or_digest: str) -> str:
+        """The digest of a manifest. HEAD is what Docker Hub does not count as a pull; only GET says why it fails."""
+        with self._request("HEAD", f"manifests/{tag_or_digest}") as response:
+            digest = response.headers.get("Docker-Content-Digest") if response.status == 200 else None
+        digest = digest or manifests.digest_of(self.document(f"manifests/{tag_or_digest}"))
+        return manifests.checked_digest(tag_or_digest if ":" in tag_or_digest else digest)
+
+    def document(self, path: str) -> bytes:
+        with self._request("GET", path) as response:
+            if response.status != 200:
+                raise self._refusal(response, "GET", path)
+            return _body(response)
+
+    def blob(self, blob: manifests.Blob, offset: int) -> streams.Pieces:
+        """From `offset` to its end, or an ImageError."""
+        path = f"blobs/{blob.digest}"
+        with self._request("GET", path, {"Range": f"bytes={offset}-"} if offset else None) as response:
+            if response.status not in (200, 206):
+                raise self._refusal(response, "GET", path)
+            position = offset if response.status == 206 else 0  # a server may know no ranges
+            while position < blob.size:
+                try:
+                    piece = response.read(min(streams.PIECE_BYTES, (offset if position < offset else blob.size) - position))
+                except (OSError, http.client.HTTPException) as error:
+                    raise ImageError(f"read tcp {self.host.name}: {errors.cause(error)}") from error
+                if not piece:
+                    raise ImageError(f"short read: expected {blob.size} bytes but got {position}: unexpected EOF")
+                if position >= offset:
+                    yield piece
+                position += len(piece)
+
+    def _request(self, method: str, path: str, headers: dict[str, str] | None = None) -> Response:
+        """The answer after logging in and waiting, as far as these help."""
+        accept = {"Accept": ", ".join([*manifests.MEDIA_TYPES, "*/*"]), **(headers or {})}
+        authorized, retries, waited_s = False, 0, 0.0
+        while True:
+            sent = self._authorization
+            response, own = self._ask(method, path, accept, {**self.host.headers, **({"Authorization": sent} if sent else {})})
+            if response.status == 401 and own and not authorized:
+                response.close()
+                with self._authorizing:
+                    if self._authorization == sent:
+                        self._authorization = self._authorize(response.headers.get_all("WWW-Authenticate") or [])
+                authorized = True
+                continue
+            if response.status != 429 and response.status not in _PASSING:
+                return response
+            with response:
+                delay_s = _retry_after_s(response) or 2**retries * (1.0 if response.status == 429 else 0.1)
+                if retries == RETRIES_MAX or waited_s + delay_s > WAIT_S_MAX:
+                    raise self._refusal(response, method, path)
+            time.sleep(delay_s)
+            retries, waited_s, authorized = retries + 1, waited_s + delay_s, False
+            if response.status == 429:
+                self.waited_s += delay_s
+
+    def _ask(self, method: str, path: str, headers: dict[str, str], private: dict[str, str]) -> tuple[Response, bool]:
+        try:
+            return self._follow(method, f"{self._base}/{path}{self._query}", headers, private)
+        except (transport.NoTls, errors.Unreachable) as error:
+            other_port = ":" not in self.host.name
+            if not (self.host.plain_too and self._base.startswith("https:") and (other_port or isinstance(error, transport.NoTls))):
+                raise
+        self._base = self._base.replace("https:", "http:", 1)
+        return self._ask(method, path, headers, private)
+
+    def _follow(self, method: str, url: str, headers: dict[str, str], private: dict[str, str], body: bytes | None = None) -> tuple[Response, bool]:
+        """The answer behind redirections, and whether it is from the server that was asked: no other sees `private` and `body`."""
+        origin = url.split("/")[:3]
+        for _ in range(REDIRECTS_MAX):
+            own = url.split("/")[:3] == origin
+            sent = {"User-Agent": f"kubette/{kubette.__version__}", **headers, **(private if own else {})}
+            response = self._transport.send(self.host, method, url, sent, body if own else None)
+            if response.status not in _REDIRECTS or "Location" not in response.headers:
+                return response, own
+            response.close()
+            try:
+                url = urllib.parse.urljoin(url, response.headers["Location"])
+            except ValueError as error:
+                raise ImageError(f"failed to parse Location header: {error}") from error
+        raise ImageError(f"stopped after {REDIRECTS_MAX} redirects")
+
+    def _authorize(self, challenges: list[str]) -> str:
+        try:
+            known = self._credentials()
+        except ImageError as error:  # a broken helper is no reason to go without public images
+            known, self._credentials_trouble = Credentials(), f" ({error})"
+        if known.registry_token:
+            return f"Bearer {known.registry_token}"
+        for challenge in challenges:
+            if challenge.lower().startswith("bearer "):
+                parameters = {name.lower(): quoted or bare for name, quoted, bare in _PARAMETER.findall(challenge)}
+                return f"Bearer {self._token_or_anonymous(parameters, known)}"
+        if not known.username:
+            raise Denied(f"{_DENIED}: authorization failed: no basic auth credentials{self._credentials_trouble}")
+        return transport.basic(known.username, known.password)
+
+    def _token_or_anonymous(self, challenge: dict[str, str], known: Credentials) -> str:
+        """Nor is a login that has expired."""
+        try:
+            return self._token(challenge, known)
+        except Denied as error:
+            if known:
+                self._credentials_trouble = f" ({error})"
+                with contextlib.suppress(Denied):
+                    return self._token(challenge, Credentials())
+            raise
+
+    def _token(self, challenge: dict[str, str], known: Credentials) -> str:
+        realm = challenge.get("realm", "")
+        doing = f"failed to authorize: failed to fetch {'oauth' if known else 'anonymous'} token"
+        scopes = challenge.get("scope", "").split() or [f"repository:{self._image.path}:pull"]
+        form = [("service", challenge.get("service", "")), *(("scope", scope) for scope in scopes)]
+        try:
+            if known.identity_token:
+                form += [("grant_type", "refresh_token"), ("refresh_token", known.identity_token), ("client_id", "containerd-client")]
+                method, headers = "POST", {"Content-Type": "application/x-www-form-urlencoded"}
+                response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode())
+            else:
+                method, headers = "GET", {"Authorization": transport.basic(known.username, known.password)} if known else {}
+                response, _ = self._follow(method, f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}", {}, headers)
+            with response:
+                if response.status != 200:
+                    kind = Denied if response.status in (400, 401, 403) else ImageError
+                    raise kind(f"unexpected status from {method} request to {realm}: {response.status} {response.reason}{self._credentials_trouble}")
+                answer = manifests.document(_body(response))
+            token: str = manifests.member(answer, "token", str) or manifests.member(answer, "access_token", str)
+        except ImageError as error:
+            raise error.within(doing) from error
+        if not token:
+            raise ImageError(f"{doing}: authorization server did not include a token in the response")
+        return token
+
+    def _refusal(self, response: Response, method: str, path: str) -> ImageError:
+        try:
+            said = "; ".join(str(one["message"]) for one in json.loads(_body(response))["errors"])[:300]
+        except (ImageError, ValueError, KeyError, TypeError):
+            said = ""
+        if response.status == 404:
+            return NotFound(f"{self._image if path.startswith('manifests/') else path}: not found" + (f" ({said})" if said else ""))
+        text = f"unexpected status from {method} request to {self._base}/{path}: {response.status} {response.reason}"
+        text += f" - Server message: {said}" if said else ""
+        if response.status in (401, 403):
+            return Denied(f"{_DENIED}: {text}{self._credentials_trouble}")
+        delay_s = _retry_after_s(response)
+        return ImageError(text + (f" (the registry asks to wait {delay_s:.0f}s)" if delay_s else ""))
+
+
+def _body(response: Response) -> bytes:
+    try:
+        content = response.read(manifests.DOCUMENT_BYTES_MAX + 1)
+    except (OSError, http.client.HTTPException) as error:
+        raise ImageError(f"read tcp: {errors.cause(error)}") from error
+    if len(content) > manifests.DOCUMENT_BYTES_MAX:
+        raise ImageError(f"rejecting a document of more than {manifests.DOCUMENT_BYTES_MAX} bytes")
+    return content
+
+
+def _retry_after_s(response: Response) -> float:
+    """RFC 9110 §10.2.3: seconds, or a date."""
+    text = response.headers.get("Retry-After", "").strip()
+    try:
+        return float(text) if text.isdigit() else max(email.utils.parsedate_to_datetime(text).timestamp() - SYSTEM_CLOCK.wall(), 0.0)
+    except ValueError:
+        return 0.0

@@ -1,0 +1,160 @@
+"""The one store of a user, for all machines and clusters; many processes write it at once.
+
+    index.json        images, names, and who has them (`index`)
+    layers/NAME/      a layer, by the digest of its uncompressed archive; renamed into place when it is whole and verified
+    incoming/         layers that are being made, their locks, and downloads that broke
+
+Who adds holds `lock` shared, who deletes files holds it alone. The folder is closed to other users: there are setuid programs in it.
+"""
+
+import contextlib
+import ctypes
+import fcntl
+import json
+import os
+import shutil
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from concurrent import futures
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from kubette.oci import errors, index, layers, manifests, streams, unpack
+from kubette.oci.errors import ImageError
+from kubette.stdx import id_maps
+
+LAYERS_AT_ONCE = 3  # containerd's max_concurrent_downloads
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """A packed layer; `open` is called only when the store lacks it, with a file that is its own and outlasts an interruption."""
+
+    blob: manifests.Blob
+    open: Callable[[Path], streams.Pieces]
+
+
+class Interrupted(ImageError):
+    """The rest of a blob does not come; nothing is wrong with what has come."""
+
+
+@contextlib.contextmanager
+def _locked(path: Path, how: int = fcntl.LOCK_EX) -> Iterator[None]:
+    with path.open("a+") as file:
+        fcntl.flock(file, how)
+        yield
+
+
+class Store:
+    """Its user is root, of the host or of a user namespace."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        self._incoming = root / "incoming"
+        self._owners = id_maps.fingerprint()
+
+    def _lock(self, name: str, how: int = fcntl.LOCK_EX) -> contextlib.AbstractContextManager[None]:
+        for folder in (self.root, self._incoming, self.root / "layers"):
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        return _locked(self.root / name, how)
+
+    def adding(self) -> contextlib.AbstractContextManager[None]:
+        """No layer is deleted meanwhile: to be held from the first look at an image until it is in the index."""
+        return self._lock("lock", fcntl.LOCK_SH)
+
+    @contextlib.contextmanager
+    def editing(self) -> Iterator[index.Index]:
+        with self._lock("index.lock"):
+            contents = index.read(self.root)
+            yield contents
+            index.write(self.root, contents)
+
+    def find(self, name_or_id: str) -> index.Image | None:
+        contents = index.read(self.root)
+        image = contents.images.get(contents.names.get(name_or_id, name_or_id))
+        return image if image is not None and index.is_usable(self.root, image, self._owners) else None
+
+    def unpack(self, configuration: manifests.Configuration, sources: Sequence[Source]) -> index.Image:
+        """Make the layers that are missing, side by side, the big ones first."""
+        failed = threading.Event()
+        wanted = sorted(dict(zip(configuration.diff_ids, sources, strict=True)).items(), key=lambda one: -one[1].blob.size)
+        with futures.ThreadPoolExecutor(LAYERS_AT_ONCE) as pool:
+            try:
+                for done in futures.as_completed([pool.submit(self._ensure, diff_id, source, failed) for diff_id, source in wanted]):
+                    done.result()
+            finally:
+                failed.set()
+        names = [self._name(diff_id) for diff_id in configuration.diff_ids]
+        stack = layers.Stack([str(index.layer_path(self.root, name)) for name in names])
+        notes = {note.partition(" (")[0]: note for _, description in stack.layers for note in description.notes}
+        size = sum(source.blob.size for source in sources)
+        return index.Image(configuration, names, size, self._owners, stack.covered_directories(), list(notes.values()))
+
+    def _name(self, diff_id: str) -> str:
+        return f"{diff_id.partition(':')[2]}-{self._owners}"
+
+    def _ensure(self, diff_id: str, source: Source, failed: threading.Event) -> None:
+        name = self._name(diff_id)
+        final, making = index.layer_path(self.root, name), self._incoming / name
+        spool = self._incoming / f"{name}.{source.blob.digest[-16:]}"
+        # Who comes second waits here, and finds the layer made.
+        with _locked(self._incoming / f"{name}.lock"):
+            if index.is_whole(final) or failed.is_set():
+                return
+            try:
+                self._delete(final)
+                making.mkdir()
+                _make(making, diff_id, source, spool, failed)
+                making.rename(final)
+            except Interrupted:
+                raise
+            except (OSError, ImageError) as error:
+                spool.unlink(missing_ok=True)
+                raise ImageError(f"failed to extract layer {diff_id}: {errors.cause(error)}") from error
+            finally:
+                shutil.rmtree(making, ignore_errors=True)
+            spool.unlink(missing_ok=True)
+
+    def _delete(self, layer: Path) -> None:
+        """By way of `incoming`: half a layer never has a layer's name."""
+        aside = self._incoming / layer.name
+        shutil.rmtree(aside, ignore_errors=True)
+        if layer.exists():
+            shutil.rmtree(layer.rename(aside))
+
+    def sync(self) -> None:
+        """Wait until new layers are on the disk. Containers need not wait for this: see `index.is_whole`."""
+        if not any(self.root.glob(f"layers/*/{index.UNSYNCED}")):
+            return
+        with self.adding(), (self.root / "lock").open() as file:
+            marks = [mark for mark in self.root.glob(f"layers/*/{index.UNSYNCED}") if index.is_whole(mark.parent)]
+            if marks and ctypes.CDLL(None).syncfs(file.fileno()) == 0:
+                for mark in marks:
+                    mark.unlink(missing_ok=True)
+
+    def sweep(self) -> int:
+        """Delete what belongs to no image, once nobody is adding one. Answers the bytes of the layers."""
+        freed = 0
+        with self._lock("lock"):
+            needed = {name for image in index.read(self.root).images.values() for name in image.layers}
+            for layer in list((self.root / "layers").iterdir()):
+                if layer.name not in needed:
+                    freed += layers.describe(str(layer)).bytes if index.is_whole(layer) else 0
+                    self._delete(layer)
+            for left in list(self._incoming.iterdir()):
+                (shutil.rmtree if left.is_dir() else os.unlink)(left)
+        return freed
+
+
+def _make(folder: Path, diff_id: str, source: Source, spool: Path, failed: threading.Event) -> None:
+    def arriving() -> streams.Pieces:
+        for piece in source.open(spool):
+            if failed.is_set():
+                raise Interrupted("context canceled")
+            yield piece
+
+    (folder / index.UNSYNCED).write_text(index.boot_id())
+    packed = arriving() if source.blob.digest in ("", diff_id) else streams.checked(arriving(), source.blob.digest)
+    archive = streams.checked(streams.uncompressed(packed), diff_id)
+    description = unpack.unpack(archive, str(folder / "fs"), unpack.bytes_allowed(source.blob.size))
+    (folder / "layer.json").write_text(json.dumps(asdict(description)))

@@ -1,0 +1,216 @@
+"""One HTTP request on a connection of its own: names, proxies, TLS, and a deadline that holds also while a name server is silent."""
+
+import base64
+import contextlib
+import functools
+import http.client
+import ipaddress
+import os
+import queue
+import socket
+import ssl
+import threading
+import time
+import urllib.parse
+import urllib.request
+from collections.abc import Callable
+
+from kubette.oci import errors, hosts
+from kubette.oci.errors import ImageError, Silent, Unreachable
+from kubette.stdx import descriptors
+
+CONNECT_TIMEOUT_S = 30.0
+READ_TIMEOUT_S = 60.0
+NEXT_ADDRESS_S = 0.3  # RFC 8305: a broken IPv6 must not use up the time
+
+
+class NoTls(ImageError):
+    """The server answered in plain HTTP."""
+
+
+class Transport:
+    """`patience_s` is for the first connection. `inner` answers, for a host's name that only the cluster knows, a socket of the cluster's
+    network and the address there."""
+
+    def __init__(
+        self, offline: bool = False, patience_s: float = CONNECT_TIMEOUT_S, inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None
+    ) -> None:
+        self._offline, self._patience_s, self._inner = offline, patience_s, inner
+
+    def send(self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
+        """The answer, whatever its status; closing it closes the connection. Raises ImageError."""
+        doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
+        try:
+            return self._send(host, method, urllib.parse.urlsplit(url), headers, body)
+        except ImageError as error:
+            raise error.within(doing) from error
+        except ssl.SSLCertVerificationError as error:
+            why = "certificate signed by unknown authority" if error.verify_code in (18, 19, 20, 21) else error.verify_message
+            raise ImageError(f"{doing}: tls: failed to verify certificate: x509: {why}") from error
+        except ssl.SSLError as error:
+            if getattr(error, "reason", "") in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"):
+                raise NoTls(f"{doing}: http: server gave HTTP response to HTTPS client") from error
+            raise ImageError(f"{doing}: tls: {errors.cause(error)}") from error
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            raise ImageError(f"{doing}: {errors.cause(error)}") from error
+
+    def _send(
+        self, host: hosts.Host, method: str, url: urllib.parse.SplitResult, headers: dict[str, str], body: bytes | None
+    ) -> http.client.HTTPResponse:
+        name, port = _address(url)
+        target = (url.path or "/") + (f"?{url.query}" if url.query else "")
+        sock, proxy = self._connect(url)
+        try:
+            if proxy is not None and url.scheme == "https":
+                _tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
+            elif proxy is not None:
+                target, headers = url.geturl(), {**headers, **_proxy_headers(proxy)}
+            if url.scheme == "https":
+                # That loopback is believed says nothing of where it redirects to.
+                skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(name))
+                sock = _context(host.authorities, host.client, skip_verify).wrap_socket(sock, server_hostname=name)
+            connection = http.client.HTTPConnection(name, port)
+            connection.sock = sock
+            connection.request(method, target, body, {"Host": url.netloc, "Connection": "close", **headers})
+            return connection.getresponse()
+        finally:
+            sock.close()  # the answer's own file keeps it open
+
+    def _connect(self, url: urllib.parse.SplitResult) -> tuple[socket.socket, urllib.parse.SplitResult | None]:
+        name, port = _address(url)
+        proxy, inner = None, self._inner(name)
+        if inner is not None:
+            sock = _connected(inner[0], (inner[1], port), self._patience_s)
+        elif hosts.is_loopback(name):
+            sock = _dial("localhost" if name.endswith(".localhost") else name, port, self._patience_s)
+        elif self._offline:
+            raise errors.Offline("the cluster is offline")
+        elif (proxy := _proxy_for(url)) is not None:
+            try:
+                sock = _dial(*_address(proxy), self._patience_s)
+            except ImageError as error:
+                raise error.within("proxyconnect tcp") from error
+        else:
+            sock = _dial(name, port, self._patience_s)
+            self._patience_s = CONNECT_TIMEOUT_S  # there is a network
+        sock.settimeout(READ_TIMEOUT_S)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return sock, proxy
+
+
+def basic(username: str, password: str) -> str:
+    return "Basic " + base64.b64encode(f"{username}:{password}".encode()).decode()
+
+
+def _address(url: urllib.parse.SplitResult) -> tuple[str, int]:
+    if url.scheme not in ("http", "https") or not url.hostname:
+        raise ImageError(f'unsupported protocol scheme "{url.scheme}"')
+    return url.hostname, url.port or (443 if url.scheme == "https" else 80)
+
+
+def _proxy_for(url: urllib.parse.SplitResult) -> urllib.parse.SplitResult | None:
+    settings = urllib.request.getproxies_environment()
+    address = settings.get(url.scheme)
+    if not address or urllib.request.proxy_bypass(url.netloc):
+        return None
+    for exception in settings.get("no", "").split(","):
+        with contextlib.suppress(ValueError):  # names were dealt with above
+            if ipaddress.ip_address(url.hostname or "") in ipaddress.ip_network(exception.strip(), strict=False):
+                return None
+    proxy = urllib.parse.urlsplit(address if "://" in address else f"http://{address}")
+    if proxy.scheme != "http":
+        raise ImageError(f'proxyconnect tcp: unsupported proxy scheme "{proxy.scheme}"')
+    return proxy
+
+
+def _proxy_headers(proxy: urllib.parse.SplitResult) -> dict[str, str]:
+    if not proxy.username:
+        return {}
+    return {"Proxy-Authorization": basic(urllib.parse.unquote(proxy.username), urllib.parse.unquote(proxy.password or ""))}
+
+
+def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult) -> None:
+    lines = [f"CONNECT {authority} HTTP/1.1", f"Host: {authority}", *(f"{name}: {value}" for name, value in _proxy_headers(proxy).items())]
+    sock.sendall("\r\n".join([*lines, "", ""]).encode())
+    with http.client.HTTPResponse(sock, method="CONNECT") as answer:
+        answer.begin()
+        if answer.status != 200:
+            raise Unreachable(f"proxyconnect tcp: {answer.status} {answer.reason}")
+
+
+@functools.cache
+def _context(authorities: str, client: str, skip_verify: bool) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if skip_verify:
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    else:
+        context.load_default_certs()
+    if authorities:
+        context.load_verify_locations(cadata=authorities.encode("ascii", "ignore").decode())
+    if client:
+        with os.fdopen(descriptors.memory_file("client"), "w") as file:  # OpenSSL reads keys from files only
+            file.write(client)
+            file.flush()
+            context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
+    return context
+
+
+def _connected(sock: socket.socket, address: tuple[object, ...], timeout_s: float) -> socket.socket:
+    try:
+        sock.settimeout(timeout_s)
+        sock.connect(address)
+    except OSError as error:
+        sock.close()
+        where = f"[{address[0]}]:{address[1]}" if sock.family == socket.AF_INET6 else f"{address[0]}:{address[1]}"
+        if isinstance(error, TimeoutError):
+            raise Silent(f"dial tcp {where}: i/o timeout") from error
+        raise Unreachable(f"dial tcp {where}: connect: {errors.cause(error)}") from error
+    return sock
+
+
+def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.AddressFamily, tuple[object, ...]]]:
+    """Addresses, of the two families in turn."""
+    answers: queue.SimpleQueue[list[tuple[socket.AddressFamily, tuple[object, ...]]] | Exception] = queue.SimpleQueue()
+
+    def ask() -> None:
+        try:
+            answers.put([(family, address) for family, _, _, _, address in socket.getaddrinfo(name, port, type=socket.SOCK_STREAM)])
+        except (OSError, ValueError) as error:
+            answers.put(error)
+
+    threading.Thread(target=ask, daemon=True).start()  # the resolver cannot be interrupted, only left behind
+    try:
+        found = answers.get(timeout=timeout_s)
+    except queue.Empty:
+        raise Silent(f"dial tcp: lookup {name}: i/o timeout") from None
+    if isinstance(found, Exception):
+        unknown = isinstance(found, socket.gaierror) and found.errno in (socket.EAI_NONAME, socket.EAI_NODATA)
+        raise Unreachable(f"dial tcp: lookup {name}: {'no such host' if unknown else errors.cause(found)}")
+    return sorted(found, key=lambda one: [other for other in found if other[0] == one[0]].index(one))
+
+
+def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
+    """The first of a name's addresses that answers."""
+    deadline = time.monotonic() + timeout_s
+    waiting = _lookup(name, port, timeout_s)
+    outcomes: queue.SimpleQueue[socket.socket | ImageError] = queue.SimpleQueue()
+
+    def attempt(family: socket.AddressFamily, address: tuple[object, ...]) -> None:
+        try:
+            outcomes.put(_connected(socket.socket(family), address, max(deadline - time.monotonic(), 0.001)))
+        except ImageError as error:
+            outcomes.put(error)
+        except OSError as error:  # a kernel without this family
+            outcomes.put(Unreachable(f"dial tcp: socket: {errors.cause(error)}"))
+
+    failures: list[ImageError] = []
+    count = len(waiting)
+    while len(failures) < count:
+        if waiting:
+            threading.Thread(target=attempt, args=waiting.pop(0), daemon=True).start()
+        with contextlib.suppress(queue.Empty):
+            outcome = outcomes.get(timeout=NEXT_ADDRESS_S if waiting else None)
+            if isinstance(outcome, socket.socket):
+                return outcome
+            failures.append(outcome)
+    raise next((failure for failure in failures if isinstance(failure, Silent)), failures[-1])

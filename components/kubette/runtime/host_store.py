@@ -1,0 +1,105 @@
+"""The host's image store as one machine sees it: read through a read-only mount, changed by asking at the door (`oci/door.py`)."""
+
+import asyncio
+import contextlib
+import json
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from kubette.component_base import logs
+from kubette.oci import door, errors, hosts, index, layers
+from kubette.oci.credentials import Credentials
+from kubette.oci.reference import Reference
+from kubette.stdx import clock, id_maps
+
+log = logs.logger(__name__)
+
+PATIENCE_S = 2.0  # for name and connection, until a registry counts as out of reach
+SECOND_PATIENCE_S = 15.0  # for an image that nothing can stand in for, on a network that may only be slow
+SILENCE_S = 60.0  # so long a registry that was waited for in vain is not waited for again
+_KINDS = {kind.__name__: kind for kind in (errors.NotFound, errors.Denied, errors.Unreachable, errors.Offline, errors.Silent)}
+
+
+class HostStore:
+    """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
+
+    def __init__(self, now: clock.Clock, root: Path = Path(door.STORE), socket: str = door.SOCKET) -> None:
+        self._clock, self._root, self._socket = now, root, socket
+        self._machine = _text(door.MACHINE_ID).strip()
+        self._version: object = None
+        self._images: list[tuple[index.Image, list[str]]] = []
+        self._silent_until: dict[str, float] = {}
+
+    def images(self) -> list[tuple[index.Image, list[str]]]:
+        """This machine's, with their names; the same list as long as nothing has changed."""
+        try:
+            status = (self._root / index.FILE).stat()
+            version = (status.st_ino, status.st_mtime_ns, status.st_size)
+        except OSError:
+            version = None
+        if version != self._version:
+            self._version, self._images = version, []
+            try:
+                contents, owners = index.read(self._root), id_maps.fingerprint()
+                held = [(contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()]
+                self._images = [(image, names) for image, names in held if index.is_usable(self._root, image, owners)]
+            except errors.ImageError as error:  # the cluster's own images do not depend on it
+                log.error("Image store was not read", err=error)
+        return self._images
+
+    def layers(self, image: index.Image) -> list[str]:
+        return [str(index.layer_path(self._root, name)) for name in image.layers]
+
+    def usage(self) -> tuple[int, int]:
+        """Bytes and inodes of this machine's images; a layer counts once."""
+        found = [layers.describe(layer) for layer in {layer for image, _ in self.images() for layer in self.layers(image)}]
+        return sum(one.bytes for one in found), sum(one.inodes for one in found)
+
+    async def pull(self, image: Reference, credentials: Credentials, insisting: bool) -> tuple[str, str]:
+        """The image's id, and where it came from in words. Raises ImageError."""
+        self._silent_until = {name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()}
+        known_silent = image.registry in self._silent_until and not insisting
+        lines = [line.partition("#")[0].split() for line in _text("/etc/hosts").splitlines()]
+        try:
+            answer = await self._ask(
+                method="pull",
+                image=str(image),
+                credentials=asdict(credentials),
+                hosts=[asdict(host) for host in hosts.configured(image.registry, hosts.FOLDERS)],
+                names={name: words[0] for words in reversed(lines) for name in words[1:]},
+                patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
+                silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout' if known_silent else "",
+            )
+        except errors.Silent:
+            self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
+            raise
+        if answer["silent"]:
+            self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
+        return answer["image_id"], answer["source"]
+
+    async def remove(self, image_id: str) -> None:
+        await self._ask(method="remove", image_id=image_id)
+
+    async def _ask(self, **request: Any) -> Any:
+        try:
+            reader, writer = await asyncio.open_unix_connection(self._socket, limit=4 << 20)
+        except OSError as error:
+            raise errors.Offline(f"dial unix {self._socket}: {errors.cause(error)}") from error
+        with contextlib.closing(writer):
+            writer.write(json.dumps({**request, "machine": self._machine}).encode() + b"\n")
+            line = await reader.readline()
+        self._version = object()  # two changes within one tick of the file system's clock may look alike
+        if not line:
+            raise errors.ImageError("the host's process for images ended without an answer")
+        answer = json.loads(line)
+        if "error" in answer:
+            raise _KINDS.get(answer["kind"], errors.ImageError)(answer["error"])
+        return answer
+
+
+def _text(path: str) -> str:
+    try:
+        return Path(path).read_text(errors="replace")
+    except OSError:
+        return ""

@@ -1,0 +1,60 @@
+"""A container's process becomes its user, with its groups and capabilities: the last step before its program."""
+
+import contextlib
+import os
+import stat
+from typing import Any
+
+from kubette.runtime import capabilities, syscalls
+from kubette.stdx import id_maps
+
+
+def become(process: dict[str, Any]) -> None:
+    """An id that the machine does not have is played by the nearest that it has, as with the files of images. Raises OSError."""
+    wanted = int(process["user"]), process["gid"] or 0
+    uid, gid = id_maps.nearest(wanted[0]), id_maps.nearest(wanted[1], "gid_map")
+    kept = capabilities.mask(process["capabilities"])
+    _bound(kept)
+    if uid:
+        _hand_over_streams(uid)
+    with contextlib.suppress(PermissionError):  # a user namespace of one id forbids it
+        os.setgroups([id_maps.nearest(group, "gid_map") for group in process["groups"]])
+    os.setgid(gid)
+    os.setuid(uid)
+    if wanted[0] and wanted != (uid, gid):
+        _appear_as(*wanted)
+        _bound(kept)  # a new user namespace begins with every capability
+    present = 0 if wanted[0] else _permitted() & kept
+    syscalls.set_capabilities(present, present, 0)
+    if process["no_new_privs"]:
+        syscalls.prctl(syscalls.PR_SET_NO_NEW_PRIVS, 1)
+
+
+def _bound(kept: int) -> None:
+    for number in range(len(capabilities.NAMES)):
+        if not kept >> number & 1:
+            with contextlib.suppress(OSError):  # a capability this kernel does not have
+                syscalls.prctl(syscalls.PR_CAPBSET_DROP, number)
+
+
+def _hand_over_streams(uid: int) -> None:
+    """Images link their logs to /dev/stdout, which only the pipe's owner can open."""
+    for stream in range(3):
+        with contextlib.suppress(OSError):
+            if stat.S_ISFIFO(os.fstat(stream).st_mode) or os.isatty(stream):
+                os.fchown(stream, uid, -1)
+
+
+def _appear_as(uid: int, gid: int) -> None:
+    """Enter a user namespace in which this process's user has another number."""
+    maps = {"setgroups": "deny", "uid_map": f"{uid} {os.getuid()} 1", "gid_map": f"{gid} {os.getgid()} 1"}
+    syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)  # after a change of user its files in /proc are root's
+    syscalls.unshare(syscalls.CLONE_NEWUSER)
+    for name, text in maps.items():
+        with open(f"/proc/self/{name}", "w") as file:
+            file.write(text)
+
+
+def _permitted() -> int:
+    with open("/proc/thread-self/status") as status:
+        return next((int(line.split()[1], 16) for line in status if line.startswith("CapPrm:")), 0)

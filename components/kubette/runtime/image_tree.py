@@ -1,0 +1,131 @@
+"""The root tree of a container whose image has layers: an overlay of them, or, where the kernel refuses one, a copy (containerd's `native` snapshotter)."""
+
+import contextlib
+import errno
+import os
+import shutil
+import stat
+from collections.abc import Collection
+from typing import Any
+
+from kubette.oci import layers
+from kubette.runtime import syscalls
+from kubette.stdx import id_maps
+
+
+def mount(image: dict[str, Any], layer: str, root: str) -> None:
+    """Show the image at `root`; what is written there goes to the directory `layer`."""
+    stack, own = layers.Stack(image["layers"]), f"{layer}/root"
+    refusal = next((description.unmarked for _, description in stack.layers if description.unmarked), "")
+    if stack.layers and not refusal:
+        refusal = _overlay([tree for tree, _ in stack.layers], own, f"{layer}/work", root)
+    if refusal or not stack.layers:
+        _flatten(stack, own)
+        syscalls.bind(own, root, recursive=False)
+    _report(image["refusal_file"], refusal)
+    for path, (mode, uid, gid) in image["directories"].items():
+        os.chown(layers.inside(root, path), uid, gid)
+        os.chmod(layers.inside(root, path), mode)
+    for name in ("dev", "proc", "sys"):  # they are mounted on by name: a link would lead out of the tree
+        if not _is_directory(f"{root}/{name}"):
+            _remove(f"{root}/{name}")
+
+
+def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
+    """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root cannot."""
+    mounts = []
+    for number, path in enumerate(paths):
+        source, original = f"{layer}/volumes/{number}", layers.inside(root, path)
+        if original == root or os.path.isfile(original):
+            continue
+        os.makedirs(source)
+        if os.path.isdir(original):
+            _copy(original, source, (), {})
+        mounts.append({"source": source, "target": path})
+    return mounts
+
+
+def _report(path: str, refusal: str) -> None:
+    if refusal:
+        with open(path, "w") as file:
+            file.write(refusal)
+    else:
+        _remove(path)
+
+
+def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
+    """Answers why not, or nothing."""
+    os.makedirs(work, exist_ok=True)
+    # The options must fit into one page: the numbers of descriptors are the shortest names there are.
+    fds = [os.open(path, os.O_PATH) for path in (upper, work, *trees)]
+    options = f"upperdir={fds[0]},workdir={fds[1]},lowerdir={':'.join(map(str, fds[2:]))},index=off" + ("" if id_maps.is_whole() else ",userxattr")
+    os.chdir("/proc/self/fd")
+    try:
+        # Without `volatile` (Linux 5.10) each container's end syncs the host's whole disk, for a layer that is never mounted again.
+        with contextlib.suppress(OSError):
+            syscalls.mount("overlay", root, "overlay", 0, f"{options},volatile")
+            return ""
+        syscalls.mount("overlay", root, "overlay", 0, options)
+        return ""
+    except OSError as error:
+        return f"mount overlay: {os.strerror(error.errno or 0).lower()}"
+    finally:
+        os.chdir("/")
+        for fd in fds:
+            os.close(fd)
+
+
+def _flatten(stack: layers.Stack, target: str) -> None:
+    for tree, description in reversed(stack.layers):
+        _copy(tree, target, {tree + path for path in description.opaque}, {})
+        for path in description.whiteouts:  # their directories are this layer's now, and no links
+            _remove(target + path)
+
+
+def _is_directory(path: str) -> bool:
+    return not os.path.islink(path) and os.path.isdir(path)
+
+
+def _remove(path: str) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        (shutil.rmtree if _is_directory(path) else os.unlink)(path)
+
+
+def _copy(source: str, target: str, opaque: Collection[str], linked: dict[tuple[int, int], str]) -> None:
+    """Lay a file or a tree over what is there. `linked` has the copies of files with several names."""
+    status = os.lstat(source)
+    if not (stat.S_ISDIR(status.st_mode) and _is_directory(target)) or source in opaque:
+        _remove(target)
+    if stat.S_ISDIR(status.st_mode):
+        os.makedirs(target, exist_ok=True)
+        for name in os.listdir(source):
+            with contextlib.suppress(FileNotFoundError):  # overlayfs lists a whiteout that hides nothing
+                _copy(f"{source}/{name}", f"{target}/{name}", opaque, linked)
+    elif stat.S_ISLNK(status.st_mode):
+        os.symlink(os.readlink(source), target)
+    elif stat.S_ISFIFO(status.st_mode):
+        os.mkfifo(target)
+    elif not stat.S_ISREG(status.st_mode):
+        return  # a whiteout
+    elif status.st_nlink > 1 and (first := linked.setdefault((status.st_dev, status.st_ino), target)) != target:
+        os.link(first, target)
+        return
+    else:
+        _copy_content(source, target, status.st_size)
+    os.lchown(target, status.st_uid, status.st_gid)
+    shutil.copystat(source, target, follow_symlinks=False)
+
+
+def _copy_content(source: str, target: str, size: int) -> None:
+    """Holes stay holes."""
+    with open(source, "rb", buffering=0) as reading, open(target, "xb", buffering=0) as writing:
+        writing.truncate(size)
+        position = 0
+        while position < size:
+            try:
+                position = writing.seek(reading.seek(position, os.SEEK_DATA))
+            except OSError as error:
+                if error.errno == errno.ENXIO:  # only a hole is left
+                    return
+                raise
+            position += os.sendfile(writing.fileno(), reading.fileno(), position, reading.seek(position, os.SEEK_HOLE) - position)

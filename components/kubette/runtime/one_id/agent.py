@@ -1,0 +1,149 @@
+"""The process beside a container that answers its changes of user. It is of the container's unit, so it survives the runtime and ends with the container."""
+
+import contextlib
+import errno
+import gc
+import os
+import select
+import socket
+from dataclasses import dataclass
+
+from kubette.oci import layers
+from kubette.runtime import accounts, syscalls
+from kubette.runtime.one_id import injection, interception
+
+WISHES_MAX = 1024
+_UNCHANGED = 0xFFFFFFFF
+
+
+@dataclass(slots=True)
+class _Wish:
+    """Who a process has asked to be, and is not yet."""
+
+    uid: int = 0
+    gid: int | None = None
+    is_refused: bool = False
+
+
+def start(path: str) -> None:
+    """Fork the agent; it listens at `path` for filters (`interception.install`) until the last process under one has ended."""
+    import setproctitle
+
+    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    with socket.socket(socket.AF_UNIX) as door:
+        door.bind(path)
+        door.listen()
+        if os.fork():
+            return
+        try:
+            gc.freeze()
+            setproctitle.setproctitle("kubette-runc users")
+            for stream in range(3):  # the container's, whose end must be seen
+                os.dup2(os.open(os.devnull, os.O_RDWR), stream)
+            os.closerange(3, door.fileno())
+            os.closerange(door.fileno() + 1, 1 << 16)
+            _Agent().serve(door)
+        finally:
+            os._exit(0)
+
+
+class _Agent:
+    def __init__(self) -> None:
+        self._calls = interception.CALLS[os.uname().machine]
+        self._namespace = os.readlink("/proc/self/ns/user")
+        self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its time of birth
+
+    def serve(self, door: socket.socket) -> None:
+        links, listeners = {door.accept()[0].detach()}, set[int]()
+        while links or listeners:
+            poll = select.poll()
+            for fd in (door.fileno(), *links, *listeners):
+                poll.register(fd, select.POLLIN)
+            for fd, events in poll.poll():
+                with contextlib.suppress(OSError):  # who asked has been killed or interrupted
+                    if fd == door.fileno():
+                        links.add(door.accept()[0].detach())
+                    elif fd in links:
+                        links.remove(fd)
+                        with socket.socket(fileno=fd) as link:
+                            listeners.update(socket.recv_fds(link, 1, 1)[1])
+                    elif events & select.POLLIN:
+                        self._attend(interception.Notification(fd))
+                    elif events & select.POLLHUP:
+                        listeners.remove(fd)
+                        os.close(fd)
+
+    def _attend(self, call: interception.Notification) -> None:
+        try:
+            if call.number in self._calls.execute:
+                self._execute(call)
+            else:
+                self._set_id(call)
+        except OSError:  # a debugger has it, or the host forbids tracing
+            call.answer(errno.EPERM)
+
+    def _set_id(self, call: interception.Notification) -> None:
+        of_user = call.number in self._calls.set_user
+        if os.readlink(f"/proc/{call.thread}/ns/user") != self._namespace:
+            # It has been moved: the kernel lets it be who it is, and never root again.
+            (call.let_pass if of_user else call.answer)()
+            return
+        if call.argument == _UNCHANGED:  # only the effective id: it means to come back
+            call.answer()
+            return
+        key, threads = _process(call.thread)
+        if len(self._wishes) >= WISHES_MAX:
+            del self._wishes[next(iter(self._wishes))]
+        wish = self._wishes.setdefault(key, _Wish())
+        if wish.is_refused:
+            call.answer(errno.EPERM)
+        elif not of_user:
+            wish.gid = call.argument
+            call.answer()
+        elif threads > 1 or not call.argument:
+            wish.uid = call.argument  # only a single thread can be moved: gosu is one when it has executed its command
+            call.answer()
+        else:
+            wish.uid = call.argument
+            with injection.Tracee(call.thread) as tracee:
+                tracee.stop()
+                self._move(tracee, key)  # the interrupted call comes again
+
+    def _execute(self, call: interception.Notification) -> None:
+        key = _process(call.thread)[0] if self._wishes else None
+        if key is None or not self._wishes.get(key, _Wish()).uid:
+            call.let_pass()
+            return
+        with injection.Tracee(call.thread) as tracee:
+            call.let_pass()
+            tracee.stop()
+            if _process(tracee.pid)[1] == 1:
+                self._move(tracee, key)
+
+    def _move(self, tracee: injection.Tracee, key: tuple[int, bytes]) -> None:
+        wish = self._wishes.pop(key)
+        if not tracee.call(self._calls.unshare, syscalls.CLONE_NEWUSER):
+            self._wishes[key] = _Wish(is_refused=True)
+            return
+        # A map is written once, and setpriv names the group after the user.
+        gid = _usual_group(tracee.pid, wish.uid) if wish.gid is None else wish.gid
+        for name, number in (("uid_map", wish.uid), ("gid_map", gid)):
+            with open(f"/proc/{tracee.pid}/{name}", "w") as file:
+                file.write(f"{number} 0 1")
+
+
+def _process(thread: int) -> tuple[tuple[int, bytes], int]:
+    """A name for the thread's process that no later one has, and the number of its threads."""
+    with open(f"/proc/{thread}/status", "rb") as status:
+        pid = int(status.read().partition(b"\nTgid:")[2].split()[0])
+    with open(f"/proc/{pid}/stat", "rb") as line:
+        fields = line.read().rpartition(b")")[2].split()
+    return (pid, fields[19]), int(fields[17])
+
+
+def _usual_group(pid: int, uid: int) -> int:
+    path = layers.inside(f"/proc/{pid}/root", "/etc/passwd")
+    if not os.path.isfile(path):
+        return uid
+    with open(path, errors="replace") as passwd:
+        return accounts.Tables(passwd.read(layers.TABLE_BYTES_MAX), "").find(str(uid)).gid or uid
