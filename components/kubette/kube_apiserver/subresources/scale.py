@@ -6,6 +6,9 @@ from typing import Any
 from kubette.apimachinery import apply, field_errors, meta, selectors, status, validation
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.extensions.custom_resources import scale_paths
+from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
+from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, patch, persist, render, write
@@ -13,26 +16,44 @@ from kubette.kube_apiserver.verbs import body, options, patch, persist, render, 
 Object = dict[str, Any]
 
 API_VERSION = "autoscaling/v1"
+_UNSET = -(2**31)  # in a Scale that is patched, where zero and absence look alike
+_BUILT_IN = ScalePaths(".spec.replicas", ".status.replicas", "")
 
 
-def scale_of(obj: Object) -> Object:
-    """The Scale of a workload."""
-    metadata = obj["metadata"]
+def _paths(call: Call) -> ScalePaths:
+    strategy = call.resource.strategy
+    return strategy.scale if isinstance(strategy, CustomStrategy) and strategy.scale is not None else _BUILT_IN
+
+
+def _at(obj: Object, path: str, wanted: type) -> Any:
+    try:
+        return scale_paths.read(obj, path, wanted)
+    except scale_paths.AccessError as error:
+        raise status.untyped(str(error)) from None
+
+
+def _selector(call: Call, obj: Object) -> str:
+    if call.resource.kind.is_custom:
+        return _at(obj, _paths(call).selector, str) or ""
     selector = (obj.get("spec") or {}).get("selector")
     if isinstance(selector, dict) and obj.get("kind") == "ReplicationController":
-        text = ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
-    else:
-        text = str(selectors.from_label_selector(selector)) if selector is not None else ""
+        return ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
+    return str(selectors.from_label_selector(selector)) if selector is not None else ""
+
+
+def scale_of(call: Call, obj: Object) -> Object:
+    """The Scale of a workload."""
+    metadata, paths = obj["metadata"], _paths(call)
     out: Object = {
         "kind": "Scale",
         "apiVersion": API_VERSION,
         "metadata": {key: metadata[key] for key in ("name", "namespace", "uid", "resourceVersion", "creationTimestamp") if key in metadata},
         "spec": {},
-        "status": {"replicas": (obj.get("status") or {}).get("replicas", 0)},
+        "status": {"replicas": _at(obj, paths.status, int) or 0},
     }
-    if (obj.get("spec") or {}).get("replicas"):
-        out["spec"]["replicas"] = obj["spec"]["replicas"]
-    if text:
+    if replicas := _at(obj, paths.spec, int):
+        out["spec"]["replicas"] = replicas
+    if text := _selector(call, obj):
         out["status"]["selector"] = text
     return out
 
@@ -40,8 +61,14 @@ def scale_of(obj: Object) -> Object:
 async def read(call: Call) -> Answer:
     store = call.resource.store
     assert store is not None
-    found = await store.get(call.info.namespace, call.info.name)
-    return render.plain(call, scale_of(found.object()))
+    obj = (await call.resource.read_one(await store.get(call.info.namespace, call.info.name))).object()
+    if _lacks_replicas(call, obj):
+        raise status.internal(f'the spec replicas field "{_paths(call).spec}" does not exist')
+    return render.plain(call, scale_of(call, obj))
+
+
+def _lacks_replicas(call: Call, obj: Object) -> bool:
+    return call.resource.kind.is_custom and _at(obj, _paths(call).spec, int) is None
 
 
 def _schema(call: Call) -> Schema:
@@ -69,7 +96,7 @@ async def change(call: Call) -> Answer:
 
 async def _write(call: Call, make: Callable[[Object], Object], opts: options.WriteOptions) -> Answer:
     async def set_replicas(old: Object) -> Object | Remove:
-        wanted = make(scale_of(old))
+        wanted = make(scale_of(call, old) | ({"spec": {"replicas": _UNSET}} if _lacks_replicas(call, old) else {}))
         given = meta.name(wanted)
         if given and given != meta.name(old):
             raise status.bad_request(f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})")
@@ -79,12 +106,14 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
         if uid and uid != meta.uid(old):
             raise write.precondition_failed(call, meta.name(old), "UID", uid, meta.uid(old))
         replicas = (wanted.get("spec") or {}).get("replicas") or 0
-        if replicas < 0:
+        if replicas == _UNSET and _lacks_replicas(call, old):
+            raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
+        if replicas < 0 and not call.resource.kind.is_custom:
             error = field_errors.invalid("spec.replicas", replicas, "must be greater than or equal to 0")
             raise status.invalid("Scale.autoscaling", meta.name(old), [error])
         new = validation.copy(old)
-        new.setdefault("spec", {})["replicas"] = replicas
+        _paths(call).set_replicas(new, replicas)
         return await write.prepare_update(call, new, old, opts, "scale")
 
     found = await persist.update(call, set_replicas, opts.dry_run)
-    return render.plain(call, scale_of(found.object()))
+    return render.plain(call, scale_of(call, found.object()))

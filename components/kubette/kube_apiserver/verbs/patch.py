@@ -23,6 +23,7 @@ MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC, APPLY)
+CUSTOM_TYPES = (JSON_PATCH, MERGE_PATCH, APPLY)  # merge keys are marks on structs of Go
 DECODERS_TYPE = {JSON_PATCH: "[]handlers.jsonPatchOp", MERGE_PATCH: "map[string]interface {}", STRATEGIC: "map[string]interface {}"}
 REJECTED = "the server rejected our request due to an error in our request"
 
@@ -94,6 +95,8 @@ async def read(call: Call, field_validation: str) -> Change:
 def media_type(call: Call) -> str:
     """Raises UnsupportedMediaType."""
     given = call.request.headers.get("Content-Type", "").partition(";")[0].strip()
+    if call.resource.kind.is_custom and given not in CUSTOM_TYPES:
+        raise status.unsupported_media_type(CUSTOM_TYPES)
     if given not in TYPES:
         raise ApiError(415, "UnsupportedMediaType", "415: Unsupported Media Type")
     return given

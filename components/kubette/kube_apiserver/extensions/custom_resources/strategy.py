@@ -31,8 +31,8 @@ class CustomStrategy(Strategy):
     qualified_finalizers = False
 
     def __init__(self, kind: Kind, version: Object, schema: Node, minor: int) -> None:
-        super().__init__(kind)
-        self._schema, self.minor = schema, minor
+        super().__init__(kind, minor)
+        self._schema = schema
         self._columns = version.get("additionalPrinterColumns") or [columns.AGE]
         self.selectable = tuple(field["jsonPath"].removeprefix(".") for field in version.get("selectableFields", ()))
         self.initial_status = {} if kind.has_status() else None

@@ -36,7 +36,7 @@ def errors(value: Any, node: Node, minor: int, old: Any = ABSENT, root: str = ""
 
 def pattern_of(text: str) -> Any:
     """Compiled by RE2, as upstream's are: no pattern takes long. Raises ValueError."""
-    from kubette.kube_apiserver.extensions.cel import regex
+    from kubette.api.cel import regex
 
     return regex.compile_pattern(text)
 

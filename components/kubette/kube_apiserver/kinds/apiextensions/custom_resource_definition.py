@@ -39,7 +39,6 @@ class CustomResourceDefinitionStrategy(Strategy):
     allow_unconditional_update = False
     qualified_finalizers = False
     status_keeps_labels = True
-    minor = 37
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
 
     def default(self, obj: Object) -> None:
