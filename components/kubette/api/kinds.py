@@ -216,6 +216,20 @@ _ACCESS = (
 
 _OTHERS = (
     _row(
+        "admissionregistration.k8s.io/v1",
+        "MutatingWebhookConfiguration",
+        "mutatingwebhookconfigurations",
+        cluster=True,
+        categories=("api-extensions",),
+    ),
+    _row(
+        "admissionregistration.k8s.io/v1",
+        "ValidatingWebhookConfiguration",
+        "validatingwebhookconfigurations",
+        cluster=True,
+        categories=("api-extensions",),
+    ),
+    _row(
         "apiregistration.k8s.io/v1",
         "APIService",
         "apiservices",
@@ -300,6 +314,7 @@ GROUP_PRIORITY_MINIMUM: dict[str, int] = {
     "policy": 17100,
     "rbac.authorization.k8s.io": 17000,
     "storage.k8s.io": 16800,
+    "admissionregistration.k8s.io": 16700,
     "apiextensions.k8s.io": 16700,
     "scheduling.k8s.io": 16600,
     "coordination.k8s.io": 16500,

@@ -7,7 +7,7 @@ SubjectAccessReview. Answers are remembered for ten seconds. `/healthz`, `/ready
 import hashlib
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from aiohttp import web
 
@@ -25,6 +25,15 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 ANONYMOUS = User("system:anonymous", groups=("system:unauthenticated",))
+
+
+class ResourceAttributes(NamedTuple):
+    verb: str
+    group: str
+    version: str
+    resource: str
+    namespace: str
+    name: str
 
 
 class _Cache:
@@ -106,19 +115,24 @@ class DelegatedAuth:
 
     async def authorize(self, user: User, verb: str, path: str) -> None:
         """Raises Forbidden in upstream's words."""
-        if "system:masters" in user.groups:
-            return
-        key = (user, verb, path)
-        allowed = self._verdicts.get(key)
-        if allowed is None:
-            allowed = await self._review(user, verb, path)
-            self._verdicts.put(key, allowed)
-        if not allowed:
+        if not await self._allows(user, "nonResourceAttributes", {"verb": verb, "path": path}):
             raise status.forbidden("", "", f'User "{user.name}" cannot {verb} path "{path}"')
 
-    async def _review(self, user: User, verb: str, path: str) -> bool:
-        if self._reviewer is None:
-            return False
-        spec = {"user": user.name, "uid": user.uid, "groups": list(user.groups), "nonResourceAttributes": {"verb": verb, "path": path}}
-        review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
-        return bool((review.get("status") or {}).get("allowed"))
+    async def authorize_resource(self, user: User, asked: ResourceAttributes) -> None:
+        """Raises Forbidden in upstream's words."""
+        if not await self._allows(user, "resourceAttributes", asked._asdict()):
+            where = f'in the namespace "{asked.namespace}"' if asked.namespace else "at the cluster scope"
+            why = f'User "{user.name}" cannot {asked.verb} resource "{asked.resource}" in API group "{asked.group}" {where}'
+            raise status.forbidden(f"{asked.resource}.{asked.group}", asked.name, why)
+
+    async def _allows(self, user: User, field: str, attributes: dict[str, str]) -> bool:
+        if "system:masters" in user.groups:
+            return True
+        key = (user, *attributes.items())
+        allowed = self._verdicts.get(key)
+        if allowed is None and self._reviewer is not None:
+            spec = {"user": user.name, "uid": user.uid, "groups": list(user.groups), field: attributes}
+            review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
+            allowed = bool((review.get("status") or {}).get("allowed"))
+            self._verdicts.put(key, allowed)
+        return bool(allowed)

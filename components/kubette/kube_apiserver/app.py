@@ -18,12 +18,13 @@ from kubette.component_base import http_server, logs, metrics, process_metrics, 
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
-from kubette.kube_apiserver import aggregation, compactor, config, identity, request_metrics, serving_cert
+from kubette.kube_apiserver import compactor, config, identity, request_metrics, serving_cert
 from kubette.kube_apiserver.admission import plugins
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
+from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue import built_in
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.config import Config
@@ -32,6 +33,9 @@ from kubette.kube_apiserver.encryption import metrics as encryption_metrics
 from kubette.kube_apiserver.encryption.at_rest import AtRest
 from kubette.kube_apiserver.encryption.configuration import GroupResource
 from kubette.kube_apiserver.encryption.sealed_values import SealedValues
+from kubette.kube_apiserver.extensions.aggregation.backends import Backends
+from kubette.kube_apiserver.extensions.aggregation.controller import Aggregator
+from kubette.kube_apiserver.extensions.aggregation.proxy import Proxy
 from kubette.kube_apiserver.extensions.custom_resources import controller, serving
 from kubette.kube_apiserver.extensions.services import Resolver
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
@@ -93,7 +97,21 @@ class App:
         catalogue = Catalogue(minor, schemas, f"{cfg.advertise_address}:{options.secure_port}", definitions)
         lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry))
-        chain = plugins.build(lister, lister, self.identity.authorizer, self.identity.rbac, options, features, int(minor), registry)
+        resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
+        self.webhooks = WebhookClient(resolver)
+        chain = plugins.build(
+            lister,
+            lister,
+            self.identity.authorizer,
+            self.identity.rbac,
+            options,
+            features,
+            int(minor),
+            registry,
+            webhooks=self.webhooks,
+            kinds=lambda: catalogue.current.table.kinds,
+            ensure=lambda *what: Loopback(self.core).ensure(*what),
+        )
         self.core = Core(
             cfg,
             catalogue,
@@ -119,7 +137,6 @@ class App:
             self.core.new_uid,
             self.core.rng,
         )
-        self.webhooks = WebhookClient(Resolver(lister, self.core.rng, routes_to_endpoints=False))
         defined = catalogue.current.by_group(serving.GROUP, serving.RESOURCE)
         custom = serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
@@ -131,7 +148,10 @@ class App:
             checks["poststarthook/crd-informer-synced"] = custom.check
         health = Health(checks, self._readiness(), not_of_life=encryption)
         pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
-        others = NonResources(self.core, health, pages, aggregation.Aggregator(lister, options))
+        backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
+        self.aggregator = Aggregator(self.core, backends)
+        proxy = Proxy(self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect)
+        others = NonResources(self.core, health, pages, proxy)
         self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom)
 
     def _at_rest(self, registry: metrics.Registry) -> AtRest:
@@ -185,6 +205,7 @@ class App:
             if self.custom_resources is not None:
                 following = guard(self.custom_resources.run, lambda error: log.error("Failed to follow custom resource definitions", err=error))
                 scope.start(following, "custom-resources")
+            scope.start(self.aggregator.run(), "aggregator")
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
             try:
@@ -193,6 +214,7 @@ class App:
                 await self._stop()
         if self.core.auditor is not None:
             self.core.auditor.close()
+        await self.webhooks.connections.close()
         await self.client.close()
 
     async def _reach_etcd(self) -> None:

@@ -99,6 +99,8 @@ def flag_set() -> flags.FlagSet:
     f.int("max-mutating-requests-inflight", 200, "The maximum number of mutating requests in flight at a given time. 0 for no limit.")
     f.int("max-requests-inflight", 400, "The maximum number of non-mutating requests in flight at a given time. 0 for no limit.")
     f.int("min-request-timeout", 1800, "The minimum number of seconds a handler must keep a watch open before timing it out.")
+    f.bool("enable-aggregator-routing", False, "A webhook's Service without endpoints fails as such, and not as its cluster IP would.")
+    f.bool("aggregator-reject-forwarding-redirect", True, "Redirections by aggregated API servers are not passed on to clients.")
     f.string("proxy-client-cert-file", "", "Client certificate used to prove the identity of the aggregator when it must call out during a request.")
     f.string("proxy-client-key-file", "", "Private key for the client certificate of the aggregator.")
     f.duration("request-timeout", 60, "The duration a handler must keep a request open before timing it out.")

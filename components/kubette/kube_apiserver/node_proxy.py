@@ -82,7 +82,7 @@ async def connect(
 
 def _cannot_dial(location: Location, why: str) -> status.ApiError:
     address = f"{location.host}:{location.port}"
-    if location.port == 10250:
+    if location.port == 10250 and not location.target.startswith("/apis/"):  # metrics-server has a kubelet's port
         url = f"{location.scheme}://{address}{location.target}"
         return status.ApiError(500, "", f'Get "{url}": dial tcp {address}: connect: {why}')
     return status.service_unavailable(f"error trying to reach service: dial tcp {address}: connect: {why}")
@@ -132,6 +132,7 @@ async def stream(
     extra: Headers = (),
     checked: bool = False,
     page_prefix: str = "",
+    rejects_redirects: bool = False,
 ) -> Answer | web.StreamResponse:
     """Forward the request and stream the answer (logs, proxies).
 
@@ -146,6 +147,8 @@ async def stream(
         code = head.status
         if checked and not 200 <= code <= 206:
             return _refusal(code, await backend.read_beginning(REFUSAL_BYTES_MAX))
+        if rejects_redirects and 300 <= code < 400 and any(name.lower() == "location" for name, _ in head.headers):
+            return Answer(b"the backend attempted to redirect this request, which is not permitted", 502, "text/plain; charset=utf-8")
         response = web.StreamResponse(status=code)
         place = f"{location.host}:{location.port}"
         for name, value in head.headers:

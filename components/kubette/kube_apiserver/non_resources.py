@@ -1,7 +1,6 @@
 """Paths that are not objects: discovery, OpenAPI, health, version, metrics, the issuer's keys."""
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import replace
 from typing import Protocol
 
 import orjson
@@ -9,13 +8,11 @@ from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.component_base import version
-from kubette.kube_apiserver import remote_groups
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Health
-from kubette.kube_apiserver.remote_groups import RemoteGroup
 from kubette.kube_apiserver.request_info import RequestInfo
 
 Page = Callable[[web.BaseRequest], Awaitable[Answer]]
@@ -26,15 +23,13 @@ JSON_INDENTED = orjson.OPT_INDENT_2
 class Delegate(Protocol):
     """Who answers for group-versions that are not ours (the aggregator)."""
 
-    async def groups(self) -> list[RemoteGroup]: ...
-
-    async def proxy(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse | None: ...
+    async def forward(self, request: web.BaseRequest, group: str, version: str, user: UserInfo) -> Answer | web.StreamResponse: ...
 
 
 class NonResources:
     """`pages` are further exact paths (`/openid/v1/jwks`)."""
 
-    def __init__(self, core: Core, health: Health, pages: Mapping[str, Page], delegate: Delegate | None) -> None:
+    def __init__(self, core: Core, health: Health, pages: Mapping[str, Page], delegate: Delegate) -> None:
         self._core, self._health = core, health
         self._pages = pages
         self._delegate = delegate
@@ -42,13 +37,15 @@ class NonResources:
     async def answer(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse:
         """The answer to a path, 404 for one that nobody knows."""
         path = info.path
-        first = path.strip("/").partition("/")[0]
+        first, *rest = path.strip("/").split("/")
         if first in ("healthz", "livez", "readyz"):
             return await self._health.answer(path, request.query, frozenset(request.query.getall("exclude", [])))
+        if first == "apis" and len(rest) == 2 and self._core.resources.remote(*rest) is not None:
+            return await self._delegate.forward(request, rest[0], rest[1], user)
         if request.method not in ("GET", "HEAD"):
             raise status.method_not_allowed()
         if first in ("api", "apis"):
-            return await self._discover_remote(request, info, user) or self._discover(request, path)
+            return self._discover(request, path)
         if first == "openapi":
             return self._open_api(request, path)
         if path == "/version" or path == "/version/":
@@ -62,9 +59,10 @@ class NonResources:
 
     async def unknown_resource(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse:
         """A resource that is not ours: another server's, or nobody's."""
-        if self._delegate is not None and not self._core.resources.serves(info.group, info.version):
-            found = await self._delegate.proxy(request, info, user)
-            return found if found is not None else answer.text(NO_PAGE, 404)
+        if self._core.resources.remote(info.group, info.version) is not None:
+            return await self._delegate.forward(request, info.group, info.version, user)
+        if not self._core.resources.serves(info.group, info.version):
+            return answer.text(NO_PAGE, 404)
         raise status.path_not_found()
 
     def paths(self) -> list[str]:
@@ -76,26 +74,6 @@ class NonResources:
                 out += [f"/apis/{group}/{one}" for one in versions]
         out += ["/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
         return sorted(out)
-
-    async def _discover_remote(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse | None:
-        """What other servers have a part in; None for what is ours alone."""
-        remote = await self._delegate.groups() if self._delegate is not None and info.path.startswith("/apis") else []
-        if not remote:
-            return None
-        _, *parts = info.path.strip("/").split("/")
-        if not parts:
-            # Not in the aggregated form, which would have to hold what those servers say: clients then ask for each group-version.
-            own = self._core.resources.discovery.document("/apis")
-            assert own is not None
-            listed = orjson.loads(own.body)
-            return answer.of({**listed, "groups": remote_groups.merged(listed["groups"], remote)})
-        entry = next((group.entry for group in remote if group.entry["name"] == parts[0]), None)
-        if entry is None or self._core.resources.discovery.document(f"/apis/{parts[0]}") is not None:
-            return None
-        if len(parts) == 1:
-            return answer.of({"kind": "APIGroup", "apiVersion": "v1", **entry})
-        assert self._delegate is not None
-        return await self._delegate.proxy(request, replace(info, group=parts[0], version=parts[1]), user)
 
     def _discover(self, request: web.BaseRequest, path: str) -> Answer:
         found = self._core.resources.discovery.document(path, request.headers.get("Accept", ""))

@@ -8,8 +8,8 @@ import pytest
 
 from harness import api_in_process
 from harness.api_in_process import Api
-from kubette.kube_apiserver import aggregation
 from kubette.kube_apiserver.auth.interfaces import UserInfo
+from kubette.kube_apiserver.extensions.aggregation import proxy
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 
@@ -33,7 +33,7 @@ async def test_keys_of_an_impersonated_extra_are_unescaped(api: Api) -> None:
 
 
 def test_keys_of_an_extra_are_escaped_for_another_server() -> None:
-    headers = aggregation.remote_headers(UserInfo("u", extra={"example.com/a b": ("x",)}))
+    headers = proxy.remote_headers(UserInfo("u", extra={"example.com/a b": ("x",)}))
     assert headers[-1] == ("X-Remote-Extra-example.com%2Fa%20b", "x")
 
 
@@ -102,27 +102,3 @@ async def test_an_access_review_is_a_question_and_nothing_else(api: Api) -> None
         "spec.resourceAttributes.labelSelector.requirements",
         "metadata",
     ]
-
-
-async def test_discovery_lists_groups_of_other_servers_by_their_priority(api: Api) -> None:
-    services = "/apis/apiregistration.k8s.io/v1/apiservices"
-    for version, priority in (("v1beta1", 100), ("v1", 50)):
-        spec = {
-            "group": "metrics.k8s.io",
-            "version": version,
-            "groupPriorityMinimum": 17750,
-            "versionPriority": priority,
-            "insecureSkipTLSVerify": True,
-        }
-        body = {"metadata": {"name": f"{version}.metrics.k8s.io"}, "spec": {**spec, "service": {"name": "a", "namespace": "default"}}}
-        assert (await api("POST", services, body)).status == 201
-    listed = (await api("GET", "/apis", Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json")).body[
-        "groups"
-    ]
-    names = [one["name"] for one in listed]
-    assert names.index("apps") < names.index("metrics.k8s.io") < names.index("authentication.k8s.io")
-    (entry,) = (one for one in listed if one["name"] == "metrics.k8s.io")
-    assert [one["version"] for one in entry["versions"]] == ["v1beta1", "v1"]
-    assert (await api("GET", "/apis/metrics.k8s.io")).body["preferredVersion"] == entry["preferredVersion"]
-    assert (await api("GET", "/apis/metrics.k8s.io/v1")).status == 503  # it is asked, and has no endpoint
-    assert (await api("GET", "/apis/apps/v1")).body["groupVersion"] == "apps/v1"

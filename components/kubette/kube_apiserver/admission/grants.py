@@ -3,9 +3,10 @@
 Counterparts upstream: pkg/registry/rbac (policybased storage) and plugin/pkg/admission/certificates.
 """
 
+from collections.abc import Callable, Iterable
 from typing import Any
 
-from kubette.api.kinds import KINDS
+from kubette.api.kinds import Kind
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
@@ -63,8 +64,8 @@ class OwnerReferencesPermissionEnforcement(Plugin):
 
     name = "OwnerReferencesPermissionEnforcement"
 
-    def __init__(self, authorizer: Authorizer) -> None:
-        self._authorizer = authorizer
+    def __init__(self, authorizer: Authorizer, kinds: Callable[[], Iterable[Kind]]) -> None:
+        self._authorizer, self._kinds = authorizer, kinds
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         is_status = (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "status")
@@ -86,7 +87,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
             if not owner.get("blockOwnerDeletion") or owner.get("uid") in kept:
                 continue
             group, _, version = owner.get("apiVersion", "").rpartition("/")
-            for kind in KINDS:
+            for kind in self._kinds():
                 if (kind.group, kind.version, kind.kind) == (group, version, owner.get("kind")):
                     namespace = attrs.namespace if kind.namespaced else ""
                     question = AuthzAttributes(attrs.user, "update", group, version, kind.resource, "finalizers", namespace, owner.get("name", ""))

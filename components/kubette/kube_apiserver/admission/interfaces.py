@@ -111,6 +111,10 @@ class Writer(Protocol):
     ) -> None: ...
 
 
+# Creates an object of a group and resource unless it is there, as the server itself and through admission.
+Ensure = Callable[[str, str, dict[str, Any]], Awaitable[object]]
+
+
 class Plugin:
     """A plugin that admits everything; subclasses override what they decide."""
 

@@ -12,7 +12,8 @@ class NamespaceLifecycle(Plugin):
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes) -> None:
+        """It changes nothing, but comes before all that would do something for a request that is in vain."""
         if attrs.resource == "namespaces" and not attrs.group:
             if attrs.operation is Operation.delete and attrs.name in _IMMORTAL:
                 raise forbidden(attrs, "this namespace may not be deleted")

@@ -34,7 +34,7 @@ class TaintNodesByCondition(Plugin):
     name = "TaintNodesByCondition"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and attrs.resource == "nodes" and not attrs.subresource
+        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == ("", "nodes", "")
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
@@ -154,7 +154,7 @@ class NodeRestriction(Plugin):
             raise forbidden(attrs, "node requested token not bound to a pod")
         if reference.get("kind") != "Pod" or not reference.get("uid"):
             raise forbidden(attrs, "node requested token not bound to a pod")
-        pod = await self._lister.get("", "pods", attrs.namespace, reference["name"])
+        pod = await self._lister.get("", "pods", attrs.namespace, reference.get("name", ""))
         if pod is None or pod["metadata"]["uid"] != reference["uid"]:
             raise forbidden(attrs, f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record")
         if pod["spec"].get("nodeName") != node:

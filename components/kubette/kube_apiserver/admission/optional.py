@@ -4,7 +4,7 @@ from typing import Any
 
 from kubette.api.pod_containers import all_containers, without_ephemeral
 from kubette.apimachinery import status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ensure, Lister, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
 
 _HOSTNAME = "kubernetes.io/hostname"
@@ -91,6 +91,25 @@ class LimitPodHardAntiAffinityTopology(Plugin):
             if key != _HOSTNAME:
                 why = f"affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key {_HOSTNAME} is allowed"
                 raise forbidden(attrs, why)
+
+
+class NamespaceAutoProvision(Plugin):
+    """A namespace is made when the first object is created in it."""
+
+    name = "NamespaceAutoProvision"
+
+    def __init__(self, lister: Lister, ensure: Ensure) -> None:
+        self._lister, self._ensure = lister, ensure
+
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return attrs.operation is Operation.create and bool(attrs.namespace) and not attrs.dry_run
+
+    async def admit(self, attrs: AdmissionAttributes) -> None:
+        if await self._lister.get("", "namespaces", "", attrs.namespace) is None:
+            try:
+                await self._ensure("", "namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": attrs.namespace}})
+            except status.ApiError as error:
+                raise forbidden(attrs, error.message) from error
 
 
 class NamespaceExists(Plugin):

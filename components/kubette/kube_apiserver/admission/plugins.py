@@ -1,9 +1,10 @@
 """The admission plugins by name, and which of them are on (upstream: pkg/kubeapiserver/options/plugins.go)."""
 
 import random
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
 
+from kubette.api.kinds import Kind
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
@@ -18,7 +19,7 @@ from kubette.kube_apiserver.admission.grants import (
     OwnerReferencesPermissionEnforcement,
 )
 from kubette.kube_apiserver.admission.ingresses import DefaultIngressClass
-from kubette.kube_apiserver.admission.interfaces import Chain, Lister, Plugin, Writer
+from kubette.kube_apiserver.admission.interfaces import Chain, Ensure, Lister, Plugin, Writer
 from kubette.kube_apiserver.admission.limit_ranger import LimitRanger
 from kubette.kube_apiserver.admission.namespace_lifecycle import NamespaceLifecycle
 from kubette.kube_apiserver.admission.nodes import NodeRestriction, TaintNodesByCondition
@@ -31,6 +32,10 @@ from kubette.kube_apiserver.admission.storage_objects import DefaultStorageClass
 from kubette.kube_apiserver.admission.topology_labels import PodTopologyLabels
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.rbac import Rbac
+from kubette.kube_apiserver.extensions.webhooks.admission import Means, MutatingAdmissionWebhook, ValidatingAdmissionWebhook
+from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
+from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
+from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -39,7 +44,7 @@ OFF_BY_DEFAULT = frozenset(
     {
         *("AlwaysAdmit", "AlwaysDeny", "AlwaysPullImages", "DenyServiceExternalIPs", "EventRateLimit", "ExtendedResourceToleration"),
         *("LimitPodHardAntiAffinityTopology", "NamespaceExists", "NodeRestriction", "OwnerReferencesPermissionEnforcement"),
-        *("PodNodeSelector", "PodTolerationRestriction"),
+        *("ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector", "PodTolerationRestriction"),
     }
 )
 # Alpha until v1.13: it held back objects that an InitializerConfiguration named, and there are none. The units of older clusters have it.
@@ -48,9 +53,7 @@ REMOVED = frozenset({"Initializers"})
 WITHOUT_KINDS = {
     "ClusterTrustBundleAttest": "ClusterTrustBundles",
     "MutatingAdmissionPolicy": "MutatingAdmissionPolicies",
-    "MutatingAdmissionWebhook": "MutatingWebhookConfigurations",
     "ValidatingAdmissionPolicy": "ValidatingAdmissionPolicies",
-    "ValidatingAdmissionWebhook": "ValidatingWebhookConfigurations",
 }
 
 
@@ -63,12 +66,18 @@ def build(
     features: FeatureGates,
     release_minor: int,
     registry: Registry,
+    *,
+    webhooks: WebhookClient,
+    kinds: Callable[[], Iterable[Kind]],
+    ensure: Ensure,
 ) -> Chain:
     """The chain that the flags ask for. Raises StartupError for an unknown name, and for a configuration that cannot be used."""
     documents = configuration.read(options.admission_control_config_file)
-    # In upstream's recommended order. What upstream has beyond these is refused by name until it exists here.
+    means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK)
+    # In upstream's recommended order.
     known: dict[str, Callable[[], Plugin]] = {
         "AlwaysAdmit": optional.AlwaysAdmit,
+        "NamespaceAutoProvision": lambda: optional.NamespaceAutoProvision(lister, ensure),
         "NamespaceLifecycle": lambda: NamespaceLifecycle(lister),
         "NamespaceExists": lambda: optional.NamespaceExists(lister),
         "LimitPodHardAntiAffinityTopology": optional.LimitPodHardAntiAffinityTopology,
@@ -77,6 +86,7 @@ def build(
         "NodeRestriction": lambda: NodeRestriction(lister),
         "TaintNodesByCondition": TaintNodesByCondition,
         "AlwaysPullImages": optional.AlwaysPullImages,
+        "ImagePolicyWebhook": lambda: ImagePolicyWebhook(documents.get("ImagePolicyWebhook"), webhooks.connections, SYSTEM_CLOCK),
         "PodSecurity": lambda: PodSecurity(lister, release_minor, documents.get("PodSecurity"), registry),
         "PodNodeSelector": lambda: optional.PodNodeSelector(lister, documents.get("PodNodeSelector")),
         "Priority": lambda: Priority(lister),
@@ -88,7 +98,7 @@ def build(
         "ExtendedResourceToleration": optional.ExtendedResourceToleration,
         "DefaultStorageClass": lambda: DefaultStorageClass(lister),
         "StorageObjectInUseProtection": StorageObjectInUseProtection,
-        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(authorizer),
+        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(authorizer, kinds),
         "PersistentVolumeClaimResize": lambda: PersistentVolumeClaimResize(lister),
         "RuntimeClass": lambda: RuntimeClass(lister),
         "CertificateApproval": lambda: CertificateApproval(authorizer),
@@ -97,6 +107,8 @@ def build(
         "DefaultIngressClass": lambda: DefaultIngressClass(lister),
         "PodTopologyLabels": lambda: PodTopologyLabels(lister),
         "DenyServiceExternalIPs": optional.DenyServiceExternalIPs,
+        "MutatingAdmissionWebhook": lambda: MutatingAdmissionWebhook(means, documents.get("MutatingAdmissionWebhook")),
+        "ValidatingAdmissionWebhook": lambda: ValidatingAdmissionWebhook(means, documents.get("ValidatingAdmissionWebhook")),
         "ResourceQuota": lambda: ResourceQuota(lister, writer, documents.get("ResourceQuota")),
         "AlwaysDeny": optional.AlwaysDeny,
     }

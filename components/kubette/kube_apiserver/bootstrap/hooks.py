@@ -147,7 +147,7 @@ class PostStart:
     async def _api_service(self, group: str, version: str) -> None:
         priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
         wanted = objects.api_service(group, version, priority, kinds.version_priority(group, version))
-        await self._ensure_with_status("apiregistration.k8s.io", "apiservices", wanted, objects.local_status(self._core.now()))
+        await self._ensure("apiregistration.k8s.io", "apiservices", wanted)
 
     async def _authentication_info(self) -> None:
         """How servers that this one forwards to can believe it. Several API servers may be told different things: each adds its own."""

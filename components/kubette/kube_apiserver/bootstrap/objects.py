@@ -49,21 +49,6 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
     }
 
 
-def local_status(now: str) -> Object:
-    """The status of an APIService without a service."""
-    return {
-        "conditions": [
-            {
-                "type": "Available",
-                "status": "True",
-                "lastTransitionTime": now,
-                "reason": "Local",
-                "message": "Local APIServices are always available",
-            }
-        ]
-    }
-
-
 def service_cidr(cidr: str) -> Object:
     """The range of --service-cluster-ip-range, as an object."""
     return {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "kubernetes"}, "spec": {"cidrs": [cidr]}}

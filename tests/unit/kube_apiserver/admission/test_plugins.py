@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from kubette.api.kinds import KINDS
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
@@ -60,13 +61,13 @@ async def test_a_missing_account_or_priority_class_is_named() -> None:
 async def test_nothing_is_created_in_a_namespace_that_is_going() -> None:
     going = obj("Namespace", "default", status={"phase": "Terminating"})
     with pytest.raises(ApiError, match="because it is being terminated"):
-        await NamespaceLifecycle(Objects(going)).validate(pod_create({}))
+        await NamespaceLifecycle(Objects(going)).admit(pod_create({}))
     with pytest.raises(ApiError) as missing:
-        await NamespaceLifecycle(Objects()).validate(pod_create({}))
+        await NamespaceLifecycle(Objects()).admit(pod_create({}))
     assert missing.value.code == 404
     delete = AdmissionAttributes(Operation.delete, "", "v1", "Namespace", "namespaces", "", "default", "default", ALICE)
     with pytest.raises(ApiError, match="this namespace may not be deleted"):
-        await NamespaceLifecycle(Objects()).validate(delete)
+        await NamespaceLifecycle(Objects()).admit(delete)
 
 
 @pytest.mark.parametrize(
@@ -270,7 +271,7 @@ async def test_who_names_an_owner_needs_rights_on_both() -> None:
         async def authorize(self, attrs: AuthzAttributes) -> Decision:
             return ALLOW if attrs.resource == "configmaps" else NO_OPINION
 
-    plugin = OwnerReferencesPermissionEnforcement(Clerk())
+    plugin = OwnerReferencesPermissionEnforcement(Clerk(), lambda: KINDS)
 
     async def own(resource: str, **owner: Any) -> None:
         new, old = obj("", "x"), obj("", "x")
@@ -324,14 +325,18 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
         async def authorize(self, attrs: object) -> Any: ...
 
     options = config.flag_set().parse(argv)
-    return plugins.build(Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry())
+    unused: Any = None
+    return plugins.build(
+        Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry(), webhooks=unused, kinds=unused, ensure=unused
+    )
 
 
 def test_flags_and_releases_say_which_plugins_are_on() -> None:
     assert [plugin.name for plugin in build().plugins] == [
         *("NamespaceLifecycle", "LimitRanger", "ServiceAccount", "TaintNodesByCondition", "PodSecurity", "Priority", "DefaultTolerationSeconds"),
         *("DefaultStorageClass", "StorageObjectInUseProtection", "PersistentVolumeClaimResize", "RuntimeClass", "CertificateApproval"),
-        *("CertificateSigning", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels", "ResourceQuota"),
+        *("CertificateSigning", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels"),
+        *("MutatingAdmissionWebhook", "ValidatingAdmissionWebhook", "ResourceQuota"),
     ]
     changed = {plugin.name for plugin in build("--enable-admission-plugins=NodeRestriction", "--disable-admission-plugins=PodSecurity").plugins}
     assert "NodeRestriction" in changed

@@ -4,8 +4,9 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.extensions.aggregation import conditions
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
@@ -20,6 +21,9 @@ class APIServiceStrategy(Strategy):
         service = (obj.get("spec") or {}).get("service")
         if service is not None:
             service.setdefault("port", 443)
+
+    def prepare_for_create(self, obj: Object, context: Context) -> None:
+        obj["status"] = conditions.status_of({}, conditions.LOCAL, context.now) if cells.spec(obj).get("service") is None else {}
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = obj.get("spec") or {}

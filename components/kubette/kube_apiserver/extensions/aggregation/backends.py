@@ -1,0 +1,101 @@
+"""The way to the server of an APIService, and what this server asks it on its own account.
+
+The other server trusts --proxy-client-cert-file, and takes the user from the X-Remote-* headers of who shows it.
+"""
+
+import asyncio
+import ssl
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import codec
+from kubette.client.kubeconfig import ClientConfig
+from kubette.component_base import logs
+from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
+from kubette.kube_apiserver.extensions import connections, services
+from kubette.kube_apiserver.extensions.aggregation.conditions import Availability
+from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Unreachable
+from kubette.kube_apiserver.extensions.services import Address, Resolver
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+TIMEOUT_S = 5.0
+PROBED_MAX = 5  # endpoints; one that answers is enough
+_OURSELVES = {"X-Remote-User": "system:kube-aggregator", "X-Remote-Group": PRIVILEGED_GROUP}
+
+
+class Route(NamedTuple):
+    """All that objects say of the way. There are addresses, or a fault."""
+
+    spec: Object
+    addresses: tuple[Address, ...] = ()
+    fault: Availability | None = None
+
+    @property
+    def root(self) -> str:
+        return f"/apis/{self.spec.get('group', '')}/{self.spec['version']}"
+
+
+class Backends:
+    def __init__(self, resolver: Resolver, cert_file: str, key_file: str) -> None:
+        self._resolver, self._cert_file, self._key_file = resolver, cert_file, key_file
+        self.connections = Connections("kube-aggregator")
+
+    async def route(self, spec: Object) -> Route:
+        reference = spec["service"]
+        named, port = f'service/{reference["name"]} in "{reference["namespace"]}"', services.name_of(reference).port
+        service = await self._resolver.service(reference)
+        if service is None:
+            return Route(spec, fault=Availability("ServiceNotFound", f"{named} is not present"))
+        if service["spec"].get("type") == "ExternalName":
+            return Route(spec, (Address(service["spec"]["externalName"], port),))
+        if (called := services.port_name(service, port)) is None:
+            return Route(spec, fault=Availability("ServicePortError", f"{named} is not listening on port {port}"))
+        if not (slices := await self._resolver.slices(reference)):
+            return Route(spec, fault=Availability("EndpointsNotFound", f"cannot find endpointslices for {named}"))
+        if not (ready := services.ready_addresses(slices, called)):
+            return Route(spec, fault=Availability("MissingEndpoints", f'endpointslices for {named} have no addresses with port name "{called}"'))
+        return Route(spec, tuple(sorted(ready)))
+
+    def _server(self, route: Route, address: Address) -> ClientConfig:
+        return ClientConfig(
+            f"https://{address}",
+            ca_data=connections.authorities(route.spec.get("caBundle")),
+            insecure_skip_tls_verify=bool(route.spec.get("insecureSkipTLSVerify")),
+            tls_server_name=services.name_of(route.spec["service"]).host,
+            cert_file=self._cert_file,
+            key_file=self._key_file,
+        )
+
+    def context(self, route: Route, address: Address) -> ssl.SSLContext:
+        """Raises BadCredentials."""
+        return self.connections.context(self._server(route, address))
+
+    async def get(self, route: Route, address: Address, path: str) -> bytes:
+        """Raises Unreachable."""
+        url = f"https://{address}{path}"
+        try:
+            reply = await self.connections.ask(self._server(route, address), path, _OURSELVES, TIMEOUT_S)
+        except (Unreachable, BadCredentials) as error:
+            raise Unreachable(f'failing or missing response from {url}: Get "{url}": {error}') from error
+        if not 200 <= reply.code < 300:
+            raise Unreachable(f"failing or missing response from {url}: bad status from {url}: {reply.code}")
+        return reply.body
+
+    async def probe(self, route: Route) -> tuple[Address, bytes]:
+        """An endpoint that answers, and its list of resources. Raises Unreachable."""
+        probed = route.addresses[:PROBED_MAX]
+        outcomes = await asyncio.gather(*(self.get(route, one, route.root) for one in probed), return_exceptions=True)
+        for address, outcome in zip(probed, outcomes, strict=True):
+            if isinstance(outcome, bytes):
+                return address, outcome
+        raise next(one for one in outcomes if isinstance(one, BaseException))
+
+    async def document(self, route: Route, address: Address, path: str) -> bytes:
+        """A JSON object; empty from a server that has none, as many have no OpenAPI."""
+        try:
+            return codec.encode(codec.decode_object(await self.get(route, address, path)).obj)
+        except (Unreachable, codec.CodecError) as error:
+            log.v(2, "Failed to download an OpenAPI document", path=path, err=error)
+            return b""

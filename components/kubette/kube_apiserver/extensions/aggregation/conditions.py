@@ -1,0 +1,27 @@
+"""Pure: the condition `Available` of an APIService."""
+
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import meta
+
+Object = dict[str, Any]
+
+
+class Availability(NamedTuple):
+    reason: str
+    message: str
+    is_available: bool = False
+
+
+LOCAL = Availability("Local", "Local APIServices are always available", True)
+PASSED = Availability("Passed", "all checks passed", True)
+
+
+def status_of(api_service: Object, found: Availability, now: str) -> Object:
+    """The time is that of the last change between yes and no."""
+    before, said = meta.condition(api_service, "Available") or {}, str(found.is_available)
+    since = before.get("lastTransitionTime", now) if before.get("status") == said else now
+    others = [one for one in (api_service.get("status") or {}).get("conditions") or () if one is not before]
+    return {
+        "conditions": [{"type": "Available", "status": said, "lastTransitionTime": since, "reason": found.reason, "message": found.message}, *others]
+    }

@@ -1,0 +1,42 @@
+"""The APIServices of what this server answers itself: one for each group-version of custom resources, and all of them available."""
+
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.kube_apiserver.bootstrap import objects
+from kubette.kube_apiserver.bootstrap.loopback import Loopback
+from kubette.kube_apiserver.catalogue.discovery import CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY
+from kubette.kube_apiserver.core import Core
+from kubette.kube_apiserver.extensions.aggregation import conditions
+from kubette.kube_apiserver.extensions.aggregation.conditions import Availability
+
+Object = dict[str, Any]
+
+API_SERVICES = ("apiregistration.k8s.io", "apiservices")
+DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
+MANAGED = "kube-aggregator.kubernetes.io/automanaged"  # "true" on those that go with their last definition
+
+
+async def reconcile(core: Core) -> None:
+    """By the stored definitions and not by what is served here, so that several servers want the same. Raises ApiError."""
+    loopback = Loopback(core)
+    present = {meta.name(one): one for one in await core.lister.list(*API_SERVICES)}
+    specs = [one["spec"] for one in await core.lister.list(*DEFINITIONS)]
+    wanted = {f"{version['name']}.{spec['group']}" for spec in specs for version in spec["versions"] if version.get("served")}
+    for name in sorted(wanted - present.keys()):
+        version, _, group = name.partition(".")
+        made = objects.api_service(group, version, CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY)
+        made["metadata"]["labels"][MANAGED] = "true"
+        await loopback.ensure(*API_SERVICES, made)
+    for name, one in present.items():
+        if name not in wanted and meta.labels(one).get(MANAGED) == "true":
+            await loopback.delete(*API_SERVICES, "", name)
+        elif not one["spec"].get("service"):
+            await report(core, one, conditions.LOCAL)
+
+
+async def report(core: Core, api_service: Object, found: Availability) -> None:
+    """Write the condition, if it is news. Raises ApiError."""
+    status = conditions.status_of(api_service, found, core.now())
+    if status != api_service.get("status"):
+        await Loopback(core).update(*API_SERVICES, {**api_service, "status": status}, "status")

@@ -1,0 +1,212 @@
+"""The plugins MutatingAdmissionWebhook and ValidatingAdmissionWebhook.
+
+Mutating webhooks are asked one after another, in the order of their configurations' names, each about what the one before has left; validating ones
+all at once. Configurations are read from the watch cache at each request: nothing is derived from them that could be out of date.
+"""
+
+import asyncio
+import os
+import uuid
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import orjson
+
+from kubette.apimachinery import meta, patch, status
+from kubette.component_base import logs
+from kubette.kube_apiserver.admission import configuration, matching
+from kubette.kube_apiserver.admission.configuration import ConfigurationError
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin, Version, forbidden
+from kubette.kube_apiserver.auth.interfaces import Authorizer
+from kubette.kube_apiserver.extensions.webhooks import review
+from kubette.kube_apiserver.extensions.webhooks.client import UnusableClientConfig, WebhookClient, WebhookError
+from kubette.kube_apiserver.extensions.webhooks.credentials import Credentials
+from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
+from kubette.kube_apiserver.extensions.webhooks.review import NoVerdict, Verdict
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+_ANNOTATIONS = "webhook.admission.k8s.io"
+_CONFIGURATIONS = {"WebhookAdmissionConfiguration": "apiserver.config.k8s.io/v1", "WebhookAdmission": "apiserver.config.k8s.io/v1alpha1"}
+
+
+@dataclass(frozen=True, slots=True)
+class Means:
+    """What both plugins work with."""
+
+    lister: Lister
+    authorizer: Authorizer
+    client: WebhookClient
+    metrics: Metrics
+    clock: Clock
+
+
+class Invocation(NamedTuple):
+    """A webhook that a request concerns, and the AdmissionRequest for it."""
+
+    hook: Object
+    version: Version
+    request: Object
+
+
+class _Webhooks(Plugin):
+    resource = ""
+    step = ""
+    may_patch = False
+
+    def __init__(self, means: Means, document: Any) -> None:
+        self._means = means
+        try:
+            self._credentials = Credentials(_kubeconfig_path(document))
+        except ConfigurationError as error:
+            raise configuration.unusable(self.name, error) from error
+
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return not matching.is_exempt(attrs)
+
+    async def _hooks(self) -> list[tuple[str, Object]]:
+        """Each with the name of its configuration."""
+        found = await self._means.lister.list(matching.GROUP, self.resource)
+        return [(meta.name(one), hook) for one in sorted(found, key=meta.name) for hook in one.get("webhooks") or ()]
+
+    async def _invocation(self, attrs: AdmissionAttributes, hook: Object) -> Invocation | None:
+        version = matching.by_rules(attrs, hook.get("rules") or (), hook["matchPolicy"])
+        if version is None or not matching.by_object(attrs, hook.get("objectSelector")):
+            return None
+        if not await matching.by_namespace(attrs, hook.get("namespaceSelector"), self._means.lister):
+            return None
+        request = {"uid": str(uuid.uuid4()), **matching.admission_request(attrs, version)}
+        request["object"] = await attrs.request.shown(attrs.object, version)
+        request["oldObject"] = await attrs.request.shown(attrs.old_object, version)
+        return Invocation(hook, version, request) if await self._meets_conditions(attrs, hook, request) else None
+
+    async def _meets_conditions(self, attrs: AdmissionAttributes, hook: Object, request: Object) -> bool:
+        if not hook.get("matchConditions"):
+            return True
+        from kubette.kube_apiserver.extensions.cel import match_conditions
+        from kubette.kube_apiserver.extensions.cel.admission import Inputs
+
+        inputs = Inputs(request["object"], request["oldObject"], request, attrs.user, self._means.authorizer)
+        try:
+            return await match_conditions.matches(hook["matchConditions"], inputs)
+        except match_conditions.ConditionError as error:
+            if hook["failurePolicy"] == "Ignore":
+                return False
+            raise forbidden(attrs, str(error)) from error
+
+    async def _call(self, attrs: AdmissionAttributes, invocation: Invocation, failed_open_key: str) -> list[Object]:
+        """The patch that the webhook wants, if any. Raises what the client is to be told."""
+        name, means = invocation.hook["name"], self._means
+        if attrs.dry_run and invocation.hook["sideEffects"] not in ("None", "NoneOnDryRun"):  # stored by a release that had v1beta1
+            raise status.bad_request(f'admission webhook "{name}" does not support dry run')
+        began = means.clock.monotonic()
+
+        def count(code: int, rejection: str = "") -> None:
+            means.metrics.called(name, self.step, attrs.operation, means.clock.monotonic() - began, code, rejection)
+
+        try:
+            verdict = await self._ask(invocation)
+        except NoVerdict as error:
+            if invocation.hook["failurePolicy"] != "Ignore":
+                log.warning("Failed calling webhook, failing closed", webhook=name, err=error)
+                count(error.code, "calling_webhook_error")
+                raise status.internal(f'failed calling webhook "{name}": {error}') from error
+            log.warning("Failed calling webhook, failing open", webhook=name, err=error)
+            count(error.code)
+            means.metrics.failed_open(name, self.step)
+            attrs.annotate(failed_open_key, name)
+            return []
+        for key, value in verdict.annotations.items():
+            attrs.annotate(key, value)
+        for warning in verdict.warnings:
+            attrs.warn(warning)
+        if verdict.refusal is not None:
+            count(verdict.refusal.code, "no_error")
+            raise verdict.refusal
+        count(200)
+        return verdict.patch
+
+    async def _ask(self, invocation: Invocation) -> Verdict:
+        hook = invocation.hook
+        asked = review.question(hook, invocation.request)
+        try:
+            answer = await self._means.client.post(hook["clientConfig"], asked, hook["timeoutSeconds"], self._credentials)
+        except UnusableClientConfig as error:
+            raise NoVerdict(f"could not get REST client: {error}", error.code) from error
+        except WebhookError as error:
+            raise NoVerdict(f"failed to call webhook: {error}", error.code) from error
+        return review.verdict(hook["name"], asked, answer, may_patch=self.may_patch)
+
+
+class MutatingAdmissionWebhook(_Webhooks):
+    name = "MutatingAdmissionWebhook"
+    resource = "mutatingwebhookconfigurations"
+    step = "admit"
+    may_patch = True
+
+    async def admit(self, attrs: AdmissionAttributes) -> None:
+        hooks = await self._hooks()
+        if not hooks:
+            return
+        again = attrs.reinvocation(self.name)
+        again.begin(attrs.object)
+        for index, (owner, hook) in enumerate(hooks):
+            who = (owner, hook["name"])
+            if again.is_due(who) and (invocation := await self._invocation(attrs, hook)):
+                changed = await self._mutate(attrs, invocation, owner, f"{_ANNOTATIONS}/round_{again.round}_index_{index}")
+                again.invoked(who, changed=changed, if_needed=hook["reinvocationPolicy"] == "IfNeeded")
+        again.end(attrs.object)
+
+    async def _mutate(self, attrs: AdmissionAttributes, invocation: Invocation, owner: str, key: str) -> bool:
+        """Whether the object is another afterwards."""
+        before, who = attrs.object, {"configuration": owner, "webhook": invocation.hook["name"]}
+        try:
+            if operations := await self._call(attrs, invocation, f"failed-open.mutation.{key}"):
+                attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version)
+                if attrs.records_bodies:
+                    attrs.annotate(f"patch.{key}", orjson.dumps({**who, "patch": operations, "patchType": review.JSON_PATCH}).decode())
+        finally:
+            changed = attrs.object != before
+            attrs.annotate(f"mutation.{key}", orjson.dumps({**who, "mutated": changed}).decode())
+        return changed
+
+
+class ValidatingAdmissionWebhook(_Webhooks):
+    name = "ValidatingAdmissionWebhook"
+    resource = "validatingwebhookconfigurations"
+    step = "validating"
+
+    async def validate(self, attrs: AdmissionAttributes) -> None:
+        invocations = [one for _, hook in await self._hooks() if (one := await self._invocation(attrs, hook))]
+        if not invocations:
+            return
+        calls = (self._call(attrs, one, f"failed-open.validating.{_ANNOTATIONS}/round_0_index_{index}") for index, one in enumerate(invocations))
+        # All are heard out: the warnings of one are told with the refusal of another.
+        for outcome in await asyncio.gather(*calls, return_exceptions=True):
+            if isinstance(outcome, BaseException):
+                raise outcome
+
+
+def _patched(invocation: Invocation, operations: list[Object]) -> Object:
+    """A patch that does not fit fails the request, whatever the failure policy."""
+    if invocation.request["object"] is None:
+        name = invocation.hook["name"]
+        raise status.internal(f'admission webhook "{name}" attempted to modify the object, which is not supported for this operation')
+    try:
+        return patch.json_patch(invocation.request["object"], operations)
+    except patch.PatchError as error:
+        raise status.internal(str(error)) from None
+
+
+def _kubeconfig_path(document: Any) -> str:
+    if document is None:
+        return ""
+    kind = "WebhookAdmission" if isinstance(document, dict) and document.get("kind") == "WebhookAdmission" else "WebhookAdmissionConfiguration"
+    schema = configuration.document(kind, kubeConfigFile=configuration.TEXT)
+    path: str = configuration.decode(document, schema, frozenset({_CONFIGURATIONS[kind]})).get("kubeConfigFile", "")
+    if not os.path.isabs(path):
+        raise ConfigurationError(f'kubeConfigFile: Invalid value: "{path}": must be an absolute file path')
+    return path

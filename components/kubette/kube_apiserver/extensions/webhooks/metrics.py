@@ -1,0 +1,28 @@
+"""What /metrics says of admission webhooks. `step` is upstream's label `type`: admit or validating."""
+
+from kubette.component_base.metrics import Registry
+
+_PREFIX = "apiserver_admission_webhook_"
+_BUCKETS = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0)
+CODE_MAX = 600  # higher ones are counted as this, so that a webhook cannot make series without end
+
+
+class Metrics:
+    def __init__(self, registry: Registry) -> None:
+        call = ("name", "operation", "rejected", "type")
+        rejection = ("error_type", "name", "operation", "rejection_code", "type")
+        self._seconds = registry.histogram(_PREFIX + "admission_duration_seconds", "How long admission webhooks took to answer.", call, _BUCKETS)
+        self._requests = registry.counter(_PREFIX + "request_total", "Calls of admission webhooks.", ("code", *call))
+        self._rejections = registry.counter(_PREFIX + "rejection_count", "Requests that a webhook refused, or that failed with it.", rejection)
+        self._failed_open = registry.counter(_PREFIX + "fail_open_count", "Failures of admission webhooks that were ignored.", ("name", "type"))
+
+    def called(self, name: str, step: str, operation: str, seconds: float, code: int, rejection: str) -> None:
+        """`rejection` is the type of error for which the request was refused, if it was."""
+        labels, shown = (name, operation, "true" if rejection else "false", step), str(min(code, CODE_MAX))
+        self._seconds.observe(seconds, *labels)
+        self._requests.inc(shown, *labels)
+        if rejection:
+            self._rejections.inc(rejection, name, operation, shown, step)
+
+    def failed_open(self, name: str, step: str) -> None:
+        self._failed_open.inc(name, step)
