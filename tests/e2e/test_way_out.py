@@ -77,6 +77,13 @@ def network_of_host() -> list[str]:
     return [*devices, outside.ip("route show table all", "rule").replace("linkdown ", ""), subprocess.getoutput("nft list ruleset")]
 
 
+def kill_gateway(pid: int) -> None:
+    gateway = psutil.Process(pid)
+    programs = gateway.children()
+    gateway.kill()
+    assert not psutil.wait_procs(programs, timeout=60)[1]
+
+
 def carrier_of(cluster: Cluster) -> str:
     return str(cluster.status()["gateway"].get("wayOut", {}).get("carrier"))
 
@@ -85,10 +92,8 @@ def carrier_of(cluster: Cluster) -> str:
     ("carrier", "user"),
     [
         ("relay", "nobody"),
-        pytest.param("pasta", "nobody", marks=pytest.mark.needs("pasta")),
         pytest.param("slirp4netns", "root", marks=pytest.mark.needs("slirp4netns")),
         pytest.param("relay", "root", marks=pytest.mark.long),
-        pytest.param("pasta", "root", marks=[pytest.mark.needs("pasta"), pytest.mark.long]),
         pytest.param("slirp4netns", "nobody", marks=[pytest.mark.needs("slirp4netns"), pytest.mark.long]),
     ],
 )
@@ -111,13 +116,23 @@ def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_fo
         for address in outside.ALSO_SERVER:
             assert call(machine, "tcp", address, ECHO_PORT) == "EHOSTUNREACH"
         assert network_of_host() == before
-        gateway = psutil.Process(status["gateway"]["pid"])
-        programs = gateway.children()
-        gateway.kill()
-        assert not psutil.wait_procs(programs, timeout=60)[1]
+        kill_gateway(status["gateway"]["pid"])
         eventually(lambda: call(machine, "tcp", NAME, ECHO_PORT), "echo".__eq__)
 
 
+@pytest.mark.needs("pasta")
+@pytest.mark.parametrize("user", ["nobody", pytest.param("root", marks=pytest.mark.long)])
+def test_pasta_carries_pages_and_datagrams_and_ends_with_the_gateway(world: World, user: str) -> None:
+    with started(world, user, "--machines-only", "--way-out=pasta") as cluster:
+        status = eventually(cluster.status, lambda status: status["gateway"].get("wayOut") == {"carrier": "pasta"})
+        machine = status["machines"][0]["pid"]
+        assert cluster.on("controlplane", "curl", "-sSk", f"https://{NAME}") == f"hello, {outside.HOST}"
+        assert call(machine, "udp", NAME, ECHO_PORT) == "echo"
+        assert [call(machine, "tcp", host, PRIVATE_PORT) for host in (spec.HOST_NAME, uplink.ROUTER)] == ["ECONNREFUSED", "EHOSTUNREACH"]
+        kill_gateway(status["gateway"]["pid"])
+
+
+@pytest.mark.needs("slirp4netns")
 def test_a_pod_fetches_a_page_by_its_name_whichever_carrier_is_left(world: World) -> None:
     with started(world, "root") as cluster:
         kubectl = cluster.kubectl
@@ -126,7 +141,7 @@ def test_a_pod_fetches_a_page_by_its_name_whichever_carrier_is_left(world: World
         kubectl.wait("condition=Ready", "pod/app", timeout_s=120)
         kubectl("exec", "-i", "app", "--", "sh", "-c", "cat > /tmp/ca.crt", stdin=world.certificate.read_text())
         curl = ("exec", "app", "--", "curl", "-sS", "--max-time", "10", "--cacert", "/tmp/ca.crt", f"https://{NAME}")
-        for carrier in [name for name in spec.CARRIERS if name == "relay" or shutil.which(name)]:
+        for carrier in ("slirp4netns", "relay"):
             eventually(lambda: carrier_of(cluster), carrier.__eq__)
             assert eventually(lambda: kubectl(*curl)) == f"hello, {outside.HOST}"
             for program in psutil.Process(cluster.status()["gateway"]["pid"]).children():

@@ -23,7 +23,8 @@ MACHINES_MAX = 200  # addresses .11 to .210 of the switch's /24
 CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 nobody has measured
 
 STYLES = ("kubeadm", "systemd")
-CARRIERS = ("pasta", "slirp4netns", "relay")  # of the way out, in the order in which "auto" tries them
+# Of the way out, in the order in which "auto" tries them. With Debian 12's pasta a closed port, or a half-closed connection, is waited for in vain.
+CARRIERS = ("slirp4netns", "relay", "pasta")
 ETCD_MACHINE = "etcd-server"
 # For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the machine (as kind has it).
 DISK_IS_SHARED: dict[str, Any] = {

@@ -1,4 +1,4 @@
-"""Who carries a cluster's packets to the host's network: the first of pasta, slirp4netns and our relay that works here, and the next when it ends."""
+"""Who carries a cluster's packets to the host's network: the first of slirp4netns, our relay and pasta that works here, and the next when it ends."""
 
 import asyncio
 import functools
