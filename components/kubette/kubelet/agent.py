@@ -6,16 +6,17 @@ crash; containers, their labels and the API server hold everything.
 
 import asyncio
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kubelet import admission, container_config, container_statuses, pod_actions, pod_spec, pod_status, resize
+from kubette.kubelet import container_config, container_statuses, pod_actions, pod_spec, pod_status, resize
 from kubette.kubelet.container_inputs import ContainerInputs
 from kubette.kubelet.cri_client import CriClient, CriError
 from kubette.kubelet.measures import Measures
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.object_cache import ObjectCache
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_runner import PodRunner
@@ -58,16 +59,12 @@ class Agent:
         clock: Clock,
         release: tuple[int, int],
         features: FeatureGates,
-        host_ips: Callable[[], tuple[str, ...]],
-        network_error: Callable[[], str],
-        admit: Callable[[Pod, list[Pod]], admission.Rejection | None],
-        allocatable: Callable[[], Mapping[str, str]],
+        node: NodeState,
         mirrors_changed: Callable[[], None],
     ) -> None:
         self._cri, self._pods, self._runner, self._volumes, self._objects, self._inputs = cri, pods, runner, volumes, objects, inputs
         self._recorder, self._clock, self._release, self._features = recorder, clock, release, features
-        self._host_ips, self._network_error, self._admit, self._mirrors_changed = host_ips, network_error, admit, mirrors_changed
-        self._allocatable = allocatable
+        self._node, self._mirrors_changed = node, mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
         self._rejected: set[str] = set()
         self._mount_failures: dict[str, int] = {}
@@ -130,7 +127,7 @@ class Agent:
         ]
 
     def _reject(self, pod: Pod) -> bool:
-        rejection = self._admit(pod, self._active())
+        rejection = self._node.admit(pod, self._active())
         if rejection is None:
             return False
         uid = pod_spec.uid(pod)
@@ -208,7 +205,7 @@ class Agent:
             now=self._clock.wall(),
             release=self._release,
             is_generation_tracked=self._features["PodObservedGenerationTracking"],
-            host_ips=self._host_ips(),
+            host_ips=self._node.addresses,
             waiting=self._runner.waiting.get(uid, {}),
             ready=ready,
             started=started,
@@ -247,7 +244,7 @@ class Agent:
         """Bring the pod nearer to its spec."""
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
-        wanted = resize.plan(self.shown(pod), self._active, self._allocatable())
+        wanted = resize.plan(self.shown(pod), self._active, self._node.allocatable())
         self._resizes[uid] = (resize.PENDING, *wanted.pending) if wanted.pending else None
         status = self._set_status(pod, runtime)
         pod = {**pod, "spec": wanted.pod["spec"]}
@@ -259,7 +256,7 @@ class Agent:
             self._recorder.pod(pod, NORMAL, "DeadlineExceeded", message)
             self.workers.terminate(uid, Termination(reason=("DeadlineExceeded", message)))
             return SyncOutcome()
-        if not pod_spec.host_network(pod) and (network_error := self._network_error()):
+        if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):
             self._recorder.pod(pod, WARNING, "NetworkNotReady", f"network is not ready: {network_error}")
             return SyncOutcome(after_s=NETWORK_RETRY_S)
         if (retry_s := await self._mount(pod)) is not None:

@@ -1,7 +1,7 @@
 """Builds the kubelet and runs it: the one place where all parts meet."""
 
+import asyncio
 import contextlib
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +13,7 @@ from kubette.client.rest import Client
 from kubette.component_base import logs, process_metrics, version
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kubelet import admission, config, machine
+from kubette.kubelet import config
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
 from kubette.kubelet.certificates import ClientCertificates
@@ -27,7 +27,9 @@ from kubette.kubelet.log_rotation import LogRotation
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.mirror_pods import MirrorPods
 from kubette.kubelet.node_agent import NodeAgent
-from kubette.kubelet.node_shutdown import NOT_NOW, NodeShutdown
+from kubette.kubelet.node_shutdown import NodeShutdown
+from kubette.kubelet.node_state import NodeState
+from kubette.kubelet.object_cache import ObjectCache
 from kubette.kubelet.pleg import Pleg
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_runner import PodRunner
@@ -90,32 +92,23 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     measures = cri.measures = Measures(metrics, clock.monotonic)
     if client is not None:
         client.measured(RequestMetrics(metrics))
-    facts = machine.read(settings.root_dir)
+    node = NodeState(settings, client)
     events = Recorder(client, "kubelet", settings.node_name) if client else None
     recorder = EventRecorder(events, settings.node_name)
     pods = PodManager()
     services = Informer(client, resources.SERVICES) if client else None
 
     # The parts refer to each other through `agent`, which is complete before anything runs.
-    objects = ObjectCacheFactory(client, scope)
-    tokens = TokenManager(client, clock)
-    volumes = VolumeManager(
-        settings.root_dir,
-        tokens,
-        objects.of_pod,
-        ClaimReader(client),
-        lambda: (settings.node_name, ((node.node() or {}).get("metadata") or {}).get("labels") or node.labels()),
-        lambda: node.allocatable(),
-        metrics,
-    )
-    inputs = ContainerInputs(settings, objects.cache, services, recorder, lambda: tuple(node.addresses), lambda: node.allocatable())
+    objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
+    volumes = VolumeManager(settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics)
+    inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
     images = ImageManager(cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name))
     node_facts = NodeFacts(
         settings.cluster_domain,
         settings.pod_logs_dir,
         settings.hostname,
-        facts.memory_bytes,
+        node.machine.memory_bytes,
         await _cgroup_driver(cri, settings),
         settings.cgroup_root,
         settings.cpu_quota_period_s,
@@ -127,34 +120,9 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     runner = PodRunner(
         cri, images, recorder, clock, release, node_facts, backoff, inputs.dns_of, inputs.environment_of, inputs.mounts_of, classes.handler_of
     )
-    agent = Agent(
-        cri,
-        pods,
-        runner,
-        volumes,
-        objects.cache,
-        inputs,
-        recorder,
-        clock,
-        release,
-        settings.features,
-        lambda: tuple(node.addresses),
-        lambda: node.network_error(),
-        lambda pod, others: (
-            NOT_NOW
-            if node.shutting_down
-            else admission.admit(
-                pod,
-                others,
-                node.node() or {"metadata": {"name": settings.node_name, "labels": node.labels()}},
-                node.allocatable(),
-                settings.unsafe_sysctls,
-            )
-        ),
-        lambda: node.allocatable(),
-        lambda: mirrors.poke() if mirrors else None,
+    agent: Agent = Agent(
+        cri, pods, runner, volumes, objects, inputs, recorder, clock, release, settings.features, node, lambda: mirrors.poke() if mirrors else None
     )
-    objects.changed = agent.changed
     agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
     agent.measures = measures
     agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished)
@@ -165,18 +133,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     )
     agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.changed, counter)
     pleg = Pleg(cri, clock, agent.changed, measures)
-    node = NodeAgent(
-        settings,
-        client,
-        cri,
-        recorder,
-        clock,
-        facts,
-        pleg.healthy,
-        agent.wake_all,
-        lambda: mirrors.poke() if mirrors else None,
-        lambda: settings.port,
-    )
+    reporter = NodeAgent(settings, client, cri, recorder, clock, node, pleg.healthy, agent.wake_all)
     files = FileSource(settings.static_pod_path, settings.node_name, clock, settings.file_check_frequency_s, agent.put_pod, agent.remove_pod)
     web = None
     if settings.static_pod_url:
@@ -188,7 +145,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     def sources_ready() -> bool:
         return (not settings.static_pod_path or files.has_synced) and all(source is None or source.has_synced for source in (web, api))
 
-    mirrors = MirrorPods(client, pods, node.node, sources_ready) if client else None
+    mirrors = MirrorPods(client, pods, node.registered, sources_ready) if client else None
     collector = GarbageCollector(settings, cri, agent, clock)
     rotation = LogRotation(settings, cri)
 
@@ -200,7 +157,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
     scope.start(evictions.run(), name="eviction")
-    scope.start(node.watch_runtime(), name="runtime status")
+    scope.start(reporter.watch_runtime(), name="runtime status")
     scope.start(pleg.run(), name="pleg")
     if settings.static_pod_path:
         scope.start(files.run(), name="file source")
@@ -213,13 +170,14 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         assert events is not None
         assert mirrors is not None
         assert node.informer is not None
-        api.informer.on_change(lambda _: mirrors.poke())
+        for informer in (api.informer, node.informer):
+            informer.on_change(lambda _: mirrors.poke())
         for work, name in (
             (node.informer.run(), "node informer"),
             (services.run(), "services informer"),
             (events.run(), "events"),
-            (node.run(), "node status"),
-            (node.heartbeat(), "lease"),
+            (reporter.run(), "node status"),
+            (reporter.heartbeat(), "lease"),
             (agent.statuses.run(), "status manager"),
             (mirrors.run(), "mirror pods"),
         ):
@@ -232,7 +190,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     await scope.wait()
 
 
-async def _api_pods(api: ApiSource, node: NodeAgent, agent: Agent, mirrors: MirrorPods) -> None:
+async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods) -> None:
     """Pods of the API come after the node's own object, which admission needs; then what they left behind can be told from orphans."""
     assert node.informer is not None
     await node.informer.wait_synced()
@@ -244,28 +202,8 @@ async def _api_pods(api: ApiSource, node: NodeAgent, agent: Agent, mirrors: Mirr
         await scope.wait()
 
 
-def _ignore(uid: str) -> None:
-    del uid
-
-
-class ObjectCacheFactory:
-    """ConfigMaps and Secrets by pod; `changed` is set once the agent exists."""
-
-    def __init__(self, client: Client | None, scope: Scope) -> None:
-        from kubette.kubelet.object_cache import ObjectCache
-
-        self.changed: Callable[[str], None] = _ignore
-        self.cache = ObjectCache(client, scope, lambda uid: self.changed(uid))
-
-    async def of_pod(self, pod: dict[str, Any], kind: str, name: str) -> dict[str, Any] | None:
-        metadata = pod["metadata"]
-        return await self.cache.get(metadata["uid"], kind, metadata.get("namespace") or "default", name)
-
-
 async def _cgroup_driver(cri: CriClient, settings: config.Config) -> str:
     """Which cgroups pods get: none where the runtime has none, or the configuration says so."""
-    import asyncio
-
     if not settings.cgroups_per_qos:
         return ""
     waited = False

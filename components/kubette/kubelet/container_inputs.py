@@ -2,7 +2,6 @@
 
 import os
 import secrets
-from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +9,7 @@ from kubette.client.informer import Informer
 from kubette.kubelet import env_files, environment, network_files, pod_spec
 from kubette.kubelet.config import Config
 from kubette.kubelet.container_config import BindMount
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.object_cache import ObjectCache
 from kubette.kubelet.recorder import WARNING, EventRecorder
 from kubette.kubelet.start_error import StartError
@@ -31,11 +31,10 @@ class ContainerInputs:
         objects: ObjectCache,
         services: Informer | None,
         recorder: EventRecorder,
-        host_ips: Callable[[], tuple[str, ...]],
-        allocatable: Callable[[], Mapping[str, str]],
+        node: NodeState,
     ) -> None:
         self._config, self._objects, self._services, self._recorder = config, objects, services, recorder
-        self._host_ips, self._allocatable = host_ips, allocatable
+        self._node = node
         self.volume_paths: dict[str, dict[str, Path]] = {}
 
     def dns_of(self, pod: Object) -> network_files.Dns:
@@ -61,7 +60,7 @@ class ContainerInputs:
         objects = {(kind, name): await self._objects.get(uid, kind, namespace, name) for kind, name in wanted}
         for volume, path in environment.needed_files(container):
             objects[f"files/{volume}", path] = self._env_file(uid, volume, path)
-        return environment.make_environment(self._with_addresses(pod, ips), container, objects, services, self._allocatable())
+        return environment.make_environment(self._with_addresses(pod, ips), container, objects, services, self._node.allocatable())
 
     def _env_file(self, uid: str, volume: str, path: str) -> dict[str, str] | None:
         """The variables in a file of one of the pod's volumes; None if there is none. Raises InvalidEnvironment."""
@@ -90,7 +89,7 @@ class ContainerInputs:
 
     def _with_addresses(self, pod: Object, ips: tuple[str, ...]) -> Object:
         """The pod with the addresses of its new sandbox, for the downward API."""
-        host_ips = self._host_ips()
+        host_ips = self._node.addresses
         shown = host_ips if pod_spec.host_network(pod) else ips
         status = {
             **(pod.get("status") or {}),

@@ -15,7 +15,7 @@ from kubette.kubelet import eviction, local_storage, machine, pod_spec
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.config import Config
 from kubette.kubelet.cri_client import CriClient, CriError
-from kubette.kubelet.node_agent import NodeAgent
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_spec import Pod
 from kubette.kubelet.pod_workers import Termination
@@ -37,7 +37,7 @@ class EvictionManager:
         cri: CriClient,
         agent: Agent,
         pods: PodManager,
-        node: NodeAgent,
+        node: NodeState,
         clock: Clock,
         volumes_of: Callable[[Pod], Awaitable[Mapping[str, int]]],
     ) -> None:
@@ -68,7 +68,7 @@ class EvictionManager:
         pressure.observe(met, now)
         if before != {c for c in eviction.RESOURCE_OF if pressure.has(c, now)}:
             log.warning("Eviction manager: thresholds were met", signals=",".join(one.signal for one in met))
-            self._node.poke()
+            self._node.changed.set()
         due = [one for one in met if one.signal == MEMORY and now - self._met_since[one] >= (one.grace_s or 0.0)]
         if due:
             # A hard threshold comes first: it leaves the pod no time.

@@ -5,20 +5,20 @@ report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
 """
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 from kubette.apimachinery import status as api_status
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
-from kubette.client.informer import Informer
 from kubette.client.rest import Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs, version
-from kubette.kubelet import eviction, machine, node_status
+from kubette.kubelet import eviction, node_status
 from kubette.kubelet.config import Config
 from kubette.kubelet.cri_client import CriClient, CriError
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.recorder import NORMAL, EventRecorder
 from kubette.stdx.clock import Clock
 
@@ -43,58 +43,22 @@ class NodeAgent:
         cri: CriClient,
         recorder: EventRecorder,
         clock: Clock,
-        facts: node_status.Machine,
+        state: NodeState,
         pleg_error: Callable[[], str],
         network_ready: Callable[[], None],
-        node_changed: Callable[[], None],
-        port: Callable[[], int],
     ) -> None:
-        self._config, self._client, self._cri, self._recorder, self._clock, self.machine = config, client, cri, recorder, clock, facts
-        self._pleg_error, self._network_ready, self._node_changed, self._port = pleg_error, network_ready, node_changed, port
-        self.informer = Informer(client, resources.NODES, field_selector=f"metadata.name={config.node_name}") if client else None
-        if self.informer is not None:
-            self.informer.on_change(self._observed)
-        self.addresses = config.node_ips or (machine.default_address(),)
+        self._config, self._client, self._cri, self._recorder, self._clock, self._state = config, client, cri, recorder, clock, state
+        self._pleg_error, self._network_ready = pleg_error, network_ready
+        if state.informer is not None:
+            state.informer.on_change(self._observed)
         self.runtime_version = ""
-        self.pressure = eviction.PressureState(config.pressure_transition_s)
-        self.shutting_down = False
-        self._conditions: dict[str, tuple[bool, str, str]] | None = None
         self._runtime_failure = ""
         self._pod_cidr = ""
         self._images: tuple[Object, ...] = ()
         self._reported_at = float("-inf")
         self._told: dict[str, str] = {}
         self._registered = asyncio.Event()
-        self._wake = asyncio.Event()
         self._check_runtime = asyncio.Event()
-
-    # What others ask
-
-    def node(self) -> Object | None:
-        """The node's object as the API server has it."""
-        return self.informer.get(self._config.node_name) if self.informer is not None else None
-
-    def allocatable(self) -> Mapping[str, str]:
-        return node_status.allocatable(self.machine, self._pods_max, self._reserved, self._config.eviction_hard)
-
-    @property
-    def _reserved(self) -> tuple[Mapping[str, str], ...]:
-        return self._config.system_reserved, self._config.kube_reserved
-
-    @property
-    def _pods_max(self) -> int:
-        return self._config.pods_max(self.machine.cpus)
-
-    def network_error(self) -> str:
-        """Why pods cannot have a network, empty if they can."""
-        return node_status.network_error((self._conditions or {}).get("NetworkReady"))
-
-    def labels(self) -> dict[str, str]:
-        return {**node_status.default_labels(self._config.hostname, self.machine.architecture), **self._config.node_labels}
-
-    def poke(self) -> None:
-        """Something in the status may have changed."""
-        self._wake.set()
 
     # The runtime's readiness
 
@@ -104,7 +68,7 @@ class NodeAgent:
             self._pod_cidr = self._config.pod_cidr
         given = ""
         while True:
-            before = self._conditions, self._runtime_failure
+            before = self._state.runtime_conditions, self._runtime_failure
             try:
                 if not self.runtime_version:
                     answer = await self._cri.version()
@@ -113,17 +77,17 @@ class NodeAgent:
                     await self._cri.update_pod_cidr(self._pod_cidr)
                     given = self._pod_cidr
                     log.info("Updating runtime config through cri with podcidr", CIDR=given)
-                self._conditions = await self._cri.status()
+                self._state.runtime_conditions = await self._cri.status()
                 self._runtime_failure = ""
             except CriError as error:
                 self._runtime_failure = "container runtime is down"
                 if before[1] != self._runtime_failure:
                     log.error("Container runtime sanity check failed", err=error)
-            if (self._conditions, self._runtime_failure) != before:
-                self._wake.set()
-                if not self.network_error():
+            if (self._state.runtime_conditions, self._runtime_failure) != before:
+                self._state.changed.set()
+                if not self._state.network_error():
                     self._network_ready()
-            ready = not self._runtime_failure and not self.network_error()
+            ready = not self._runtime_failure and not self._state.network_error()
             self._check_runtime.clear()
             try:
                 async with asyncio.timeout(RUNTIME_CHECK_S if ready else RUNTIME_CHECK_NOT_READY_S):
@@ -136,33 +100,32 @@ class NodeAgent:
         if cidr and cidr != self._pod_cidr:
             self._pod_cidr = cidr
             self._check_runtime.set()
-        self._node_changed()
 
     # Registration and status
 
     def facts(self) -> node_status.Facts:
         """All that the status is made of, now."""
-        conditions = self._conditions or {}
+        conditions = self._state.runtime_conditions
         problems = [self._runtime_failure] if self._runtime_failure else [node_status.runtime_error(conditions.get("RuntimeReady"))]
-        problems.append(self.network_error())
+        problems.append(self._state.network_error())
         if error := self._pleg_error():
             problems.append(f"PLEG is not healthy: {error}")
-        if self.shutting_down:
+        if self._state.shutting_down:
             problems.append("node is shutting down")
         now = self._clock.monotonic()
         return node_status.Facts(
             node_name=self._config.node_name,
             hostname=self._config.hostname,
-            machine=self.machine,
+            machine=self._state.machine,
             release=version.major_minor(),
             git_version=version.git_version(),
             runtime_version=self.runtime_version,
-            addresses=tuple(self.addresses),
-            port=self._port(),
-            max_pods=self._pods_max,
-            reserved=self._reserved,
+            addresses=self._state.addresses,
+            port=self._config.port,
+            max_pods=self._state.pods_max,
+            reserved=self._state.reserved,
             eviction_hard=self._config.eviction_hard,
-            pressure=frozenset(c for c in eviction.RESOURCE_OF if self.pressure.has(c, now)),
+            pressure=frozenset(c for c in eviction.RESOURCE_OF if self._state.pressure.has(c, now)),
             not_ready=tuple(dict.fromkeys(p for p in problems if p)),
             provider_id=self._config.provider_id,
             abilities=self._cri.abilities,
@@ -178,14 +141,14 @@ class NodeAgent:
         self._registered.set()
         self._recorder.node(NORMAL, "Starting", "Starting kubelet.")
         while True:
-            self._wake.clear()
+            self._state.changed.clear()
             try:
                 await self._report()
             except FAILURES as error:
                 log.error("Error updating node status, will retry", err=error)
             try:
                 async with asyncio.timeout(self._config.status_update_s):
-                    await self._wake.wait()
+                    await self._state.changed.wait()
             except TimeoutError:
                 continue
 
@@ -234,7 +197,7 @@ class NodeAgent:
         assert self._client is not None
         now = self._clock.monotonic()
         await self._list_images()
-        shown = self.node() if self.informer is not None and self.informer.has_synced else None
+        shown = self._state.registered() if self._state.informer is not None and self._state.informer.has_synced else None
         if shown is None:
             shown = await self._client.get(resources.NODES, "", self._config.node_name)
         old = shown.get("status") or {}

@@ -9,9 +9,8 @@ from collections.abc import Sequence
 
 from kubette.component_base import init_client, logs
 from kubette.kubelet import pod_spec
-from kubette.kubelet.admission import Rejection
 from kubette.kubelet.agent import Agent
-from kubette.kubelet.node_agent import NodeAgent
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_spec import Pod
 from kubette.kubelet.pod_workers import Termination
@@ -19,7 +18,6 @@ from kubette.kubelet.pod_workers import Termination
 log = logs.logger(__name__)
 
 REASON = ("Terminated", "Pod was terminated in response to imminent node shutdown.")
-NOT_NOW = Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
 RECONNECT_S = 5.0
 
 
@@ -36,7 +34,7 @@ def in_turn(pods: Sequence[Pod], periods: Sequence[tuple[int, int]]) -> list[tup
 class NodeShutdown:
     """`periods` as the configuration has them; never empty."""
 
-    def __init__(self, periods: Sequence[tuple[int, int]], agent: Agent, pods: PodManager, node: NodeAgent) -> None:
+    def __init__(self, periods: Sequence[tuple[int, int]], agent: Agent, pods: PodManager, node: NodeState) -> None:
         self._periods, self._agent, self._pods, self._node = periods, agent, pods, node
 
     async def run(self) -> None:
@@ -56,7 +54,7 @@ class NodeShutdown:
     async def _end_pods(self) -> None:
         log.info("Shutdown manager detected new shutdown event", event="shutdown")
         self._node.shutting_down = True
-        self._node.poke()
+        self._node.changed.set()
         workers = self._agent.workers
         running = [pod for pod in self._pods.pods() if not workers.is_finished(pod_spec.uid(pod))]
         for seconds, group in in_turn(running, self._periods):

@@ -46,6 +46,11 @@ class ObjectCache:
             raise StartError("CreateContainerConfigError", f"failed to sync {kind[:-1]} cache: timed out waiting for the condition") from None
         return informer.get(f"{namespace}/{name}")
 
+    async def of_pod(self, pod: Object, kind: str, name: str) -> Object | None:
+        """`get` in the pod's namespace."""
+        metadata = pod["metadata"]
+        return await self.get(metadata["uid"], kind, metadata.get("namespace") or "default", name)
+
     def _tell(self, key: Key) -> None:
         for uid in sorted(self._users.get(key, ())):
             self._changed(uid)

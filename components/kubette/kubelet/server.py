@@ -22,7 +22,7 @@ from kubette.kubelet.agent import Agent
 from kubette.kubelet.authorization import Gatekeeper
 from kubette.kubelet.config import Config
 from kubette.kubelet.cri_client import CriClient, CriError
-from kubette.kubelet.node_agent import NodeAgent
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.pleg import Pleg
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.stats import Statistics
@@ -39,7 +39,7 @@ class KubeletServer:
     """The handlers, one a path."""
 
     def __init__(
-        self, config: Config, cri: CriClient, agent: Agent, pods: PodManager, node: NodeAgent, metrics: Registry, statistics: Statistics
+        self, config: Config, cri: CriClient, agent: Agent, pods: PodManager, node: NodeState, metrics: Registry, statistics: Statistics
     ) -> None:
         self._config, self._cri, self._agent, self._pods, self._node = config, cri, agent, pods, node
         self._metrics, self._statistics = metrics, statistics
@@ -324,7 +324,7 @@ async def start(
     cri: CriClient,
     agent: Agent,
     pods: PodManager,
-    node: NodeAgent,
+    node: NodeState,
     metrics: Registry,
     pleg: Pleg,
 ) -> None:
@@ -358,12 +358,12 @@ async def start(
         health.install(open_to_all, "/healthz", {"syncloop": _syncloop(pleg)})
         handlers.install(open_to_all, read_only=True)
         await stack.enter_async_context(http_server.serving(open_to_all, config.address, config.read_only_port))
-    cert_file, key_file = certificates.serving_pair(config, tuple(node.addresses), SYSTEM_CLOCK.wall())
+    cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
     context = tls.server_context(
         cert_file, key_file, config.client_ca_file, min_version=config.tls_min_version, cipher_suites=config.tls_cipher_suites
     )
     if config.server_tls_bootstrap and client is not None:
-        signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, tuple(node.addresses))
+        signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, node.addresses)
         (await stack.enter_async_context(Scope())).start(signed.serve(client, context), name="serving certificate")
     for name, path in (("server", cert_file), ("client", str(Path(config.cert_dir) / "kubelet-client-current.pem"))):
         metrics.function(

@@ -7,7 +7,7 @@ import asyncio
 import contextlib
 import os
 import shutil
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from kubette.apimachinery import quantity
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.kubelet import pod_spec
+from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.start_error import StartError
 from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, ownership, payloads, persistent, stats, usage
 from kubette.kubelet.volumes.claims import ClaimReader
@@ -37,7 +38,7 @@ IN_MEMORY = ("secret", "projected")  # credentials stay off the disk
 
 
 class VolumeManager:
-    """`object_of(pod, kind, name)` answers a ConfigMap or Secret; `node()` the node's name and labels."""
+    """`object_of(pod, kind, name)` answers a ConfigMap or Secret."""
 
     def __init__(
         self,
@@ -45,12 +46,11 @@ class VolumeManager:
         tokens: TokenManager,
         object_of: Callable[[Object, str, str], Awaitable[Object | None]],
         claims: ClaimReader,
-        node: Callable[[], tuple[str, Mapping[str, str]]],
-        allocatable: Callable[[], Mapping[str, str]],
+        node: NodeState,
         registry: Registry,
     ) -> None:
         self._root = Path(root_dir) / "pods"
-        self._tokens, self._object_of, self._claims, self._node, self._allocatable = tokens, object_of, claims, node, allocatable
+        self._tokens, self._object_of, self._claims, self._node = tokens, object_of, claims, node
         # The claims that each pod has begun to use, with the volume's folder: by pod, then by the volume's name in it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._stats: dict[str, tuple[float, list[Object]]] = {}
@@ -86,7 +86,7 @@ class VolumeManager:
             return path
         objects = {(k, n): await self._object_of(pod, k, n) for k, n in sorted(payloads.references(volume))}
         token_of = {source["path"]: await self._tokens.token(pod, source) for source in payloads.tokens(volume)}
-        payload = payloads.files(pod, volume, objects, token_of, self._allocatable())
+        payload = payloads.files(pod, volume, objects, token_of, self._node.allocatable())
         path.mkdir(parents=True, exist_ok=True)
         if kind in IN_MEMORY and not mounts.is_mount_point(path):
             # Not there yet, or lost in a reboot of the machine.
@@ -111,7 +111,7 @@ class VolumeManager:
         return path
 
     async def _mount_claimed(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
-        node, labels = self._node()
+        node, labels = self._node.name, self._node.labels()
         persistent.check(pod, str(volume["name"]), held, labels, node)
         path = host_path.prepare(persistent.host_path(held))
         if "local" in held.volume["spec"]:
@@ -135,7 +135,7 @@ class VolumeManager:
             return
         path.mkdir(parents=True, exist_ok=True)
         if in_memory:
-            size = empty_dir.memory_size(pod, source, quantity.parse(self._allocatable().get("memory") or "0").value)
+            size = empty_dir.memory_size(pod, source, quantity.parse(self._node.allocatable().get("memory") or "0").value)
             if not mounts.mount_tmpfs(path, f"mode=0777,size={size}"):
                 log.warning("May not mount a tmpfs, the volume is on disk", path=str(path))
         elif str(source.get("medium") or "").startswith("HugePages"):
