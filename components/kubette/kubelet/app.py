@@ -203,13 +203,13 @@ async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: Mirr
 
 
 async def _cgroup_driver(cri: CriClient, settings: config.Config) -> str:
-    """Which cgroups pods get: none where the runtime has none, or the configuration says so."""
+    """How pods' groups are named: as the runtime says, else as configured; none without cgroupsPerQOS."""
     if not settings.cgroups_per_qos:
         return ""
     waited = False
     while True:
         try:
-            return await cri.uses_cgroups()
+            return await cri.cgroup_driver() or settings.cgroup_driver
         except CriError as error:
             if not waited:
                 log.info("Waiting for the container runtime", endpoint=settings.runtime_endpoint, err=str(error))

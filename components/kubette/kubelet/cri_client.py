@@ -91,7 +91,7 @@ class CriClient:
         self.abilities = Abilities(handlers, answer.features.supplemental_groups_policy)
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}
 
-    async def uses_cgroups(self) -> str:
+    async def cgroup_driver(self) -> str:
         """The cgroup driver (`systemd`, `cgroupfs`) or nothing when the runtime does not say one."""
         try:
             answer = await self._call(self._runtime.RuntimeConfig, api_pb2.RuntimeConfigRequest(), 10)

@@ -28,7 +28,7 @@ class Pleg:
         self._seen: dict[str, tuple[tuple[str, int], ...]] = {}
         self._relisted_at: float | None = None
         self._streaming = False
-        self.last_error = ""
+        self._has_events = True  # until the runtime says that it knows none (containerd before 1.7)
 
     def healthy(self) -> str:
         """Empty, or why the node is not ready, in upstream's words."""
@@ -58,15 +58,20 @@ class Pleg:
 
     async def run(self) -> None:
         """Follow the runtime until cancelled."""
+        told = ""
         while True:
             try:
                 await self.relist()
-                self.last_error = ""
-                await self._follow()
+                if self._has_events:
+                    await self._follow()
+                told = ""
             except CriError as error:
-                if str(error) != self.last_error:
+                self._has_events = error.code != "Unimplemented"  # after an outage it may be another runtime
+                if not self._has_events:
+                    log.info("Container runtime has no events, listing instead")
+                elif str(error) != told:
                     log.error("Container runtime events are not available, listing instead", err=error)
-                self.last_error = str(error)
+                told = str(error)
             self._streaming = False
             await asyncio.sleep(RELIST_S)
 
