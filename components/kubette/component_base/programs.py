@@ -20,6 +20,7 @@ COMPONENTS = {
     "kubeadm": "kubette.kubeadm.__main__:main",
     "containerd": "kubette.runtime.__main__:main",
     "kubette-runc": "kubette.runtime.launcher:main",
+    "kubette-catalogue": "kubette.runtime.for_containerd.registry:main",
     "crictl": "kubette.runtime.crictl:main",
     "kubette-init": "kubette.init.__main__:main",
 }

@@ -17,12 +17,13 @@ from kubette.oci.errors import ImageError
 
 @dataclass(frozen=True, slots=True)
 class Packed:
-    """An image that is still in its archive. `digest` is its manifest's, where it has one."""
+    """An image that is still in its archive. `digest` is its manifest's, where it has one; `document` is its configuration as written."""
 
     names: list[reference.Reference]
     digest: str
     configuration: manifests.Configuration
     sources: list[store.Source]
+    document: bytes
 
 
 class _Tar:
@@ -94,8 +95,9 @@ def _images(files: _Tar | _Folder) -> list[Packed]:
 
 def _of_docker(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
     sources = [_source(files, str(name), "") for name in manifests.member(entry, "Layers", list)]
-    configuration = manifests.configuration(_read(files, manifests.member(entry, "Config", str)), platform, len(sources))
-    return Packed([_name(str(name)) for name in manifests.member(entry, "RepoTags", list)], "", configuration, sources)
+    written = _read(files, manifests.member(entry, "Config", str))
+    configuration = manifests.configuration(written, platform, len(sources))
+    return Packed([_name(str(name)) for name in manifests.member(entry, "RepoTags", list)], "", configuration, sources, written)
 
 
 def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
@@ -108,7 +110,8 @@ def _of_layout(files: _Tar | _Folder, entry: Any, platform: str) -> Packed:
     name = manifests.member(annotations, "io.containerd.image.name", str) or manifests.member(annotations, "org.opencontainers.image.ref.name", str)
     names = [_name(name)] if ":" in name or "/" in name else []  # else it is a tag of nothing
     sources = [_source(files, _blob_path(blob.digest), blob.digest) for blob in blobs]
-    return Packed(names, digest, manifests.configuration(document(config.digest), platform, len(blobs)), sources)
+    written = document(config.digest)
+    return Packed(names, digest, manifests.configuration(written, platform, len(blobs)), sources, written)
 
 
 def _blob_path(digest: str) -> str:

@@ -191,7 +191,7 @@ def _images(client: Client, options: Any) -> str:
     rows = []
     for image in sorted(wanted, key=lambda i: list(i.repo_tags)):
         digest = next(iter(image.repo_digests), "@<none>").rpartition("@")[2]
-        for tag in image.repo_tags:
+        for tag in image.repo_tags or [next(iter(image.repo_digests), "<none>").partition("@")[0] + ":<none>"]:
             name, _, label = tag.rpartition(":")
             shown = [digest.removeprefix("sha256:")[:ID_DIGITS]] if options.digests else []
             rows.append([name, label, *shown, image.id.removeprefix("sha256:")[:ID_DIGITS], size(image.size)])
@@ -277,8 +277,12 @@ def _exec(client: Client, options: Any) -> str:
 
 
 def _pull(client: Client, options: Any) -> str:
+    username, _, password = options.creds.partition(":")
+    auth = api_pb2.AuthConfig(username=username, password=password) if options.creds else None
+
     def one(name: str) -> str:
-        reference = client.call("PullImage", api_pb2.PullImageRequest(image=api_pb2.ImageSpec(image=name)), timeout_s=60)
+        request = api_pb2.PullImageRequest(image=api_pb2.ImageSpec(image=name), auth=auth)
+        reference = client.call("PullImage", request, timeout_s=options.pull_timeout or 86400)
         return f"Image is up to date for {reference.image_ref}"
 
     return _each(options, one)
@@ -400,7 +404,7 @@ COMMANDS: dict[str, tuple[Callable[[Client, Any], str], str]] = {
     "inspecti": (_inspecti, ""),
     "logs": (_logs, "tail timestamps"),
     "exec": (_exec, "sync timeout"),
-    "pull": (_pull, ""),
+    "pull": (_pull, "creds pull-timeout"),
     "rmi": (_rmi, "all prune"),
     "stop": (_stop, "timeout"),
     "rm": (_rm, "all force"),
@@ -431,6 +435,8 @@ def _flag_set(name: str, wanted: str) -> flags.FlagSet:
         "timestamps": lambda: made.bool("timestamps", help="Show timestamps", shorthand="t"),
         "sync": lambda: made.bool("sync", True, "Run the command synchronously: the only way here", shorthand="s"),
         "timeout": lambda: made.int("timeout", 0, "Seconds until the command or container is killed", shorthand="t"),
+        "creds": lambda: made.string("creds", help="Use USERNAME:PASSWORD for accessing the registry"),
+        "pull-timeout": lambda: made.duration("pull-timeout", 0.0, "Maximum time to be used for pulling the image, a day if set to 0s"),
         "force": lambda: made.bool("force", help="Force removal", shorthand="f"),
     }
     for flag in wanted.split():

@@ -127,7 +127,7 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
             syscalls.bind(f"/etc/{name}", _make_target(root, f"/etc/{name}", f"/etc/{name}"), readonly=True)
 
 
-def _write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
+def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
     """The image's own files: `{path: {content, mode} | {link} | {directory: true, mode}}`."""
     for path, file in files.items():
         target = inside(root, os.path.dirname(path)) + "/" + os.path.basename(path)
@@ -244,7 +244,7 @@ def _lay_catalogue_image(spec: dict[str, Any]) -> None:
     _system(root, [layer, tree["fallback_layer"]], writable)
     for path in tree["binds"]:
         syscalls.bind(path, _make_target(root, path, path), readonly=True)
-    _write_files(root, tree["files"])
+    write_files(root, tree["files"])
 
 
 def build(spec: dict[str, Any]) -> None:

@@ -1,0 +1,48 @@
+"""Pure: an entry of the catalogue as an OCI image of one layer. The same entry gives the same bytes, on every machine."""
+
+import hashlib
+import io
+import json
+import tarfile
+from typing import Any
+
+from kubette.runtime import image_catalogue
+
+MANIFEST = "application/vnd.oci.image.manifest.v1+json"
+
+
+def digest(blob: bytes) -> str:
+    return "sha256:" + hashlib.sha256(blob).hexdigest()
+
+
+def _layer(files: dict[str, dict[str, Any]]) -> bytes:
+    packed = io.BytesIO()
+    with tarfile.TarFile(fileobj=packed, mode="w") as archive:
+        for path, file in sorted(files.items()):
+            member, content = tarfile.TarInfo(path.lstrip("/")), file.get("content", "").encode()
+            member.type = tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
+            member.linkname, member.size, member.mode = file.get("link", ""), len(content), file.get("mode", 0o644 if member.isreg() else 0o755)
+            archive.addfile(member, io.BytesIO(content))
+    return packed.getvalue()
+
+
+def _descriptor(kind: str, blob: bytes) -> dict[str, Any]:
+    return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest(blob), "size": len(blob)}
+
+
+def blobs(image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any]], architecture: str) -> tuple[bytes, bytes, bytes]:
+    """Manifest, configuration and layer."""
+    layer = _layer(files)
+    settings = {
+        "Entrypoint": image.entrypoint,
+        "Cmd": image.command,
+        "Env": [f"{name}={value}" for name, value in image.environment(tag).items()],
+        "WorkingDir": image.working_dir,
+        "User": image.user,
+        "StopSignal": image.stop_signal,
+        "Labels": {"org.opencontainers.image.description": f"provided by {image.described}", "org.opencontainers.image.version": tag},
+    }
+    document = {"architecture": architecture, "os": "linux", "config": settings, "rootfs": {"type": "layers", "diff_ids": [digest(layer)]}}
+    configuration = json.dumps(document).encode()
+    parts = {"config": _descriptor("config.v1+json", configuration), "layers": [_descriptor("layer.v1.tar", layer)]}
+    return json.dumps({"schemaVersion": 2, "mediaType": MANIFEST, **parts}).encode(), configuration, layer

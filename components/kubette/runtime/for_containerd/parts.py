@@ -1,0 +1,75 @@
+"""What containers from the catalogue get from the machine, written at each boot: Python may be elsewhere than when their image was pulled."""
+
+import json
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from kubette.component_base import programs
+from kubette.runtime import config, image_catalogue, launch_spec, rootfs
+from kubette.runtime.for_containerd import bundle
+from kubette.stdx import files
+
+# What a machine lays over the host's /usr/bin, and an overlay of /usr does not see.
+TOOLS = ("/usr/bin/nslookup", "/usr/bin/kubectl")
+RUNC = """#!/bin/sh
+# containerd's runc: a container from the catalogue gets the machine's programs first.
+bundle= before=
+for word; do
+  [ "$before" = --bundle ] && bundle=$word
+  before=$word
+done
+if [ -n "$bundle" ] && [ -L "$bundle/rootfs{mark}" ]; then
+  (cd "$bundle" && exec {complete}) || exit
+fi
+exec runc "$@"
+"""
+
+
+def name_of(image: image_catalogue.Image) -> str:
+    return image.repository.replace("/", "_")
+
+
+def _content(image: image_catalogue.Image) -> launch_spec.Content:
+    return launch_spec.catalogue_content(image, sys.executable, config.interpreter_paths(), programs.PROGRAMS)
+
+
+def _is_part(path: str, content: launch_spec.Content) -> bool:
+    return path.startswith("/usr/") or path in content.programs
+
+
+def layer_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
+    """The rest, which is in the image itself, as `launch_spec.image_files` has them."""
+    content = _content(image)
+    return {
+        **{path: {"directory": True, "mode": mode} for path, mode in content.root["directories"].items()},
+        **{f"/{name}": {"link": os.readlink(f"/{name}")} for name in rootfs.SYSTEM_DIRECTORIES if os.path.islink(f"/{name}")},
+        **{path: file for path, file in content.root["files"].items() if not _is_part(path, content)},
+        bundle.MARK: {"link": name_of(image)},
+    }
+
+
+def write(images: Iterable[image_catalogue.Image]) -> None:
+    """Those that are there stay: containers may have them mounted."""
+    for image in images:
+        folder = Path(bundle.PARTS, name_of(image))
+        if not (folder / "mounts.json").exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            _write(folder, _content(image))
+    complete = shlex.join([sys.executable, "-IS", bundle.__file__])
+    files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(mark=bundle.MARK, complete=complete), 0o755)
+
+
+def _write(folder: Path, content: launch_spec.Content) -> None:
+    (folder / "usr").mkdir(parents=True)
+    rootfs.write_files(str(folder), {path: file for path, file in content.root["files"].items() if _is_part(path, content)})
+    system = [f"/{name}" for name in rootfs.SYSTEM_DIRECTORIES if not os.path.islink(f"/{name}")]
+    shared = [*system, *TOOLS, *(f"/etc/{name}" for name in rootfs.SHARED_ETC), *content.root["binds"]]
+    sources = {path: path for path in shared if os.path.exists(path)}
+    sources |= {path: f"{folder}{path}" for path in content.programs if not path.startswith("/usr/")}
+    mounts = [{"destination": path, "type": "bind", "source": source, "options": ["rbind", "ro"]} for path, source in sources.items()]
+    files.write_atomic(folder / "mounts.json", json.dumps(mounts))

@@ -1,0 +1,72 @@
+"""The program `kubette-catalogue`: the catalogue as two mirrors for containerd's hosts.toml (OCI distribution, pulls only).
+
+`/own` has the cluster's own images and is asked before a registry; `/all` is asked when the registry has failed. `?ns=` names that registry.
+"""
+
+import asyncio
+import os
+import shutil
+from collections.abc import Sequence
+from typing import Any
+
+from aiohttp import web
+
+from kubette.component_base import flags, notify, run
+from kubette.oci import manifests, reference
+from kubette.runtime import image_catalogue
+from kubette.runtime.for_containerd import packing, parts
+
+FLAGS = flags.FlagSet("kubette-catalogue", "The image catalogue as a registry for containerd.")
+FLAGS.int("port", 0, "Port on 127.0.0.1")
+
+BLOBS_MAX = 1000  # the oldest is forgotten; asking for its tag makes it again
+
+
+class Mirror:
+    """An image is packed when its tag is asked for."""
+
+    def __init__(self, catalogue: dict[str, image_catalogue.Image]) -> None:
+        self._catalogue = catalogue
+        self._blobs: dict[str, bytes] = {}
+
+    async def get(self, request: web.Request) -> web.Response:
+        asked = request.match_info
+        digest = asked["name"]
+        if ":" not in digest:
+            digest = self._pack(reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), asked["mirror"] == "own")
+        if digest not in self._blobs:
+            raise web.HTTPNotFound
+        kind = packing.MANIFEST if asked["kind"] == "manifests" else "application/octet-stream"
+        return web.Response(body=self._blobs[digest], content_type=kind, headers={"Docker-Content-Digest": digest})
+
+    def _pack(self, wanted: reference.Reference, only_own: bool) -> str:
+        """The digest of its manifest, or nothing."""
+        image = image_catalogue.find(self._catalogue, wanted)
+        if image is None or (only_own and not image_catalogue.is_the_clusters_own(image)):
+            return ""
+        architecture = manifests.platform_of(os.uname().machine).split("/")[1]
+        made = {packing.digest(blob): blob for blob in packing.blobs(image, wanted.tag, parts.layer_files(image), architecture)}
+        self._blobs = dict(list(self._blobs.items())[-BLOBS_MAX:]) | made
+        return next(iter(made))
+
+
+async def serve(options: Any) -> None:
+    catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
+    application = web.Application()
+    application.router.add_get("/{mirror:own|all}/v2/{path:.+}/{kind:manifests|blobs}/{name}", Mirror(catalogue).get)
+    runner = web.AppRunner(application, access_log=None)
+    await runner.setup()
+    try:
+        parts.write(catalogue.values())
+        await web.TCPSite(runner, "127.0.0.1", options.port).start()
+        notify.ready()
+        await asyncio.Event().wait()
+    except OSError as error:
+        raise run.StartupError(f"cannot serve the catalogue: {error}") from error
+    finally:
+        await runner.cleanup()
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """The program."""
+    return run.run(FLAGS, argv, serve)
