@@ -126,7 +126,7 @@ def test_every_address_is_behind_the_kubernetes_service(servers: tuple[Server, S
 
 
 async def test_no_update_is_lost(apis: tuple[Api, Api]) -> None:
-    """INV-A1: a counter in a ConfigMap, incremented by read-modify-write through both servers."""
+    """A counter in a ConfigMap, incremented by read-modify-write through both servers."""
     assert (await apis[0]("POST", MAPS, config_map("counter", n="0")))[0] == 201
 
     async def client(number: int) -> int:
@@ -146,14 +146,13 @@ async def test_no_update_is_lost(apis: tuple[Api, Api]) -> None:
 
 
 async def test_one_name_is_created_once(apis: tuple[Api, Api]) -> None:
-    """INV-A2."""
     answers = await asyncio.gather(*(apis[number % 2]("POST", MAPS, config_map("once")) for number in range(12)))
     assert sorted(code for code, _ in answers) == [201] + [409] * 11
     assert {body.get("reason") for code, body in answers if code == 409} == {"AlreadyExists"}
 
 
 async def test_a_list_shows_every_write_acknowledged_before_it(apis: tuple[Api, Api]) -> None:
-    """INV-A3: written through one server, listed at once through the other."""
+    """Written through one server, listed at once through the other."""
     for number in range(50):
         code, made = await apis[number % 2]("POST", MAPS, config_map(f"seen-{number}"))
         assert code == 201
@@ -163,7 +162,7 @@ async def test_a_list_shows_every_write_acknowledged_before_it(apis: tuple[Api, 
 
 
 async def test_a_list_and_its_watch_give_the_later_list(apis: tuple[Api, Api]) -> None:
-    """INV-A5, with a selector that objects enter and leave."""
+    """With a selector that objects enter and leave."""
     first, second = apis
     query = "labelSelector=watched%3Dyes"
     _, before = await first("GET", f"{MAPS}?{query}")
@@ -255,7 +254,6 @@ async def test_unknown_fields_are_refused_or_warned_about(apis: tuple[Api, Api])
 
 
 async def test_a_finalizer_keeps_the_object_until_it_is_taken_away(apis: tuple[Api, Api]) -> None:
-    """INV-A8."""
     body = {**config_map("kept"), "metadata": {"name": "kept", "finalizers": ["example.com/hold"]}}
     await apis[0]("POST", MAPS, body)
     code, answer = await apis[0]("DELETE", f"{MAPS}/kept")

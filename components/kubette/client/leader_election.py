@@ -1,6 +1,6 @@
 """Leader election on a Lease: of several replicas one acts (client-go's leaderelection with the Lease lock).
 
-It is an optimisation, not mutual exclusion: a paused leader may still act for a moment (RELIABILITY, lesson 8), so every write of the
+It is an optimisation, not mutual exclusion: a paused leader may still act for a moment, so every write of the
 led work must be safe beside another leader's. Times of others are never compared with our clock: a lease is stale when *we* have not
 seen it change for its duration.
 """

@@ -2,7 +2,7 @@
 
 The watch is resumed from the last revision seen (bookmarks move it on while nothing happens). When the server no longer knows that
 revision (410), or not yet, everything is listed again. The list is always a consistent one: a cache restarted against a lagging API server must
-not travel back in time (RELIABILITY, INV-A4).
+not travel back in time.
 
 Also when no server could be reached: it may come back over an etcd that was restored from a backup, in whose history the revision means something else. (There
 client-go resumes, and upstream's advice is to restart every component after a restore.)

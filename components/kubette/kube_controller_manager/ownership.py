@@ -1,7 +1,7 @@
 """Pure: which children a controller owns, should adopt, or must release (controller_ref_manager.go).
 
 A child with another controller is never touched. An orphan that matches is adopted unless one of the two is going away; an owned child
-that no longer matches is released. Ownership is by uid: an owner recreated under the same name inherits nothing by name (INV-C4).
+that no longer matches is released. Ownership is by uid: an owner recreated under the same name inherits nothing by name.
 """
 
 from collections.abc import Iterable

@@ -36,7 +36,7 @@ class Names:
 
 
 async def test_a_program_that_starts_does_not_travel_back_in_time() -> None:
-    """INV-A4: a kubelet restarted beside a lagging API server would start a pod again that is gone, or has moved."""
+    """A kubelet restarted beside a lagging API server would start a pod again that is gone, or has moved."""
     names = Names()
     running = asyncio.create_task(Reflector(LaggingServer(), resources.PODS, names).run())
     await asyncio.wait_for(names.filled.wait(), 30)

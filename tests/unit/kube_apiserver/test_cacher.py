@@ -1,4 +1,4 @@
-"""The watch cache against a naive twin: whatever happens, list at a revision + the events after it = the list later (INV-A5)."""
+"""The watch cache against a naive twin: whatever happens, list at a revision + the events after it = the list later."""
 
 from typing import Any
 

@@ -1,6 +1,6 @@
 """Pure: what to do next about one Job (job_controller.go).
 
-Every finished pod is counted exactly once, whatever crashes in between (INV-C6): pods carry a finalizer; a finished pod's uid is first
+Every finished pod is counted exactly once, whatever crashes in between: pods carry a finalizer; a finished pod's uid is first
 noted in `status.uncountedTerminatedPods`, then its finalizer is removed, then the uid becomes one more in `succeeded` or `failed`.
 """
 

@@ -1,7 +1,7 @@
 """Pure: what to do next about one StatefulSet (stateful_set_control.go).
 
 Pods come up from the lowest ordinal, each after its predecessor is healthy, and go from the highest. A name is never reused before its
-pod object is gone: two pods of one identity must not run at once (INV-C2), so a pod on a lost node is waited for, not replaced.
+pod object is gone: two pods of one identity must not run at once, so a pod on a lost node is waited for, not replaced.
 """
 
 from collections.abc import Sequence
