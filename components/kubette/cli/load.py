@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from kubette.cli import common_flags, store_access
+from kubette.cli import common_flags, containerd_import, store_access
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import image_users, layout, spec
 from kubette.oci import archive, errors, reference, store
@@ -25,7 +25,7 @@ def run(options: Any) -> int:
         raise FlagError(f'invalid argument "{options.tag}" for "--tag" flag: {error}') from error
     spec.check_name(options.name)
     place = layout.of(options.name)
-    place.load()
+    cluster = place.load()
     machines = [user.id for user in image_users.of(place)]
     for path in paths:
         with store_access.entered(f"load {path}") as kept:
@@ -33,20 +33,22 @@ def run(options: Any) -> int:
                 if tag is not None and len({image.configuration.id for image in images}) > 1:
                     raise errors.ImageError(f"--tag names one image, and it holds {len(images)}")
                 for image in images:
-                    _load(kept, image, [tag] if tag else image.names, machines)
+                    if not (names := [tag] if tag else image.names):
+                        raise errors.ImageError("the image has no name in it; give it one with --tag NAME:TAG")
+                    if cluster.has_containerd:
+                        containerd_import.load(place, image, names)
+                    else:
+                        _load(kept, image, names, machines)
+                    print(*(f"Loaded image: {name}" for name in names), sep="\n")
             kept.sync()
     return 0
 
 
 def _load(kept: store.Store, packed: archive.Packed, names: list[reference.Reference], machines: list[str]) -> None:
-    if not names:
-        raise errors.ImageError("the image has no name in it; give it one with --tag NAME:TAG")
     image = kept.unpack(packed.configuration, packed.sources)
     image.loaded = True
     by_digest = [f"{name.repository}@{packed.digest}" for name in names if packed.digest]
     with kept.editing() as contents:
         contents.add(image, list(dict.fromkeys([*(name.key for name in names), *by_digest])), machines)
-    for name in names:
-        print(f"Loaded image: {name}")
     for note in image.notes:
         print(f"Warning: {note}", file=sys.stderr)

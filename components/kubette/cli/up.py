@@ -15,7 +15,7 @@ from kubette.cli.hard_way import HardWay
 from kubette.cli.progress import Progress
 from kubette.component_base import interpreter, version
 from kubette.component_base.flags import FlagSet, parse_bool
-from kubette.machines import client, layout, own_python, spec
+from kubette.machines import client, layout, own_python, real_node, spec
 
 OFFLINE_VARIABLE = "KUBETTE_OFFLINE"
 STYLES: dict[str, type[BringUp]] = {"kubeadm": BringUp, "systemd": HardWay}
@@ -30,6 +30,7 @@ def flags() -> FlagSet:
     flag_set.string("style", "kubeadm", "How the cluster is set up: kubeadm, or systemd (all processes are units, as in Kubernetes The Hard Way).")
     flag_set.bool("machines-only", False, "Give the machines power and leave kubeadm init and kubeadm join to you.")
     flag_set.string("etcd", "stacked", f"Where etcd is: stacked (on the control planes) or external (on a machine of its own, {spec.ETCD_MACHINE}).")
+    _choice(flag_set, "runtime", spec.RUNTIMES, "The container runtime of a new cluster (containerd is this computer's, and needs root)")
     flag_set.bool("offline", False, f"Let nothing leave this computer. Remembered until --offline=false; ${OFFLINE_VARIABLE} stands for the flag.")
     _choice(flag_set, "way-out", ("auto", *spec.CARRIERS), "Who carries what pods and machines send to the network")
     flag_set.custom("host-ports", (), spec.parse_host_ports, f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}.", "ints")
@@ -55,7 +56,7 @@ def run(options: Any) -> int:
     wanted = spec.plan(
         options.name, options.control_planes, options.workers, options.kubernetes_version, options.style, options.api_port, options.etcd
     )
-    wanted = dataclasses.replace(wanted, by_hand=options.machines_only, offline=options.offline)
+    wanted = dataclasses.replace(wanted, by_hand=options.machines_only, offline=options.offline, runtime=options.runtime)
     if wanted.by_hand and wanted.style != "kubeadm":
         raise CommandError("--machines-only is for --style kubeadm")
     if wanted.by_hand and wanted.external_etcd:
@@ -71,6 +72,8 @@ def run(options: Any) -> int:
     is_new = not place.exists()
     cluster = wanted if is_new else _existing(place, wanted, options.changed)
     cluster = _connected(cluster, options)
+    if cluster.has_containerd and (refusal := real_node.refusal()):
+        raise CommandError(refusal)
     host_checks.check_rights()
     chosen = options.api_port if "api-port" in options.changed else cluster.api_port
     api_socket = host_checks.reserve_api_port(options.name, chosen, "api-port" in options.changed)
@@ -162,6 +165,7 @@ def _existing(place: layout.Layout, wanted: spec.Cluster, changed: set[str]) -> 
         ("workers", len(wanted.workers), len(cluster.workers)),
         ("kubernetes-version", wanted.kubernetes_version, cluster.kubernetes_version),
         ("style", wanted.style, cluster.style),
+        ("runtime", wanted.runtime, cluster.runtime),
         ("machines-only", wanted.by_hand, cluster.by_hand),
         ("etcd", *("external" if each.external_etcd else "stacked" for each in (wanted, cluster))),
     ]

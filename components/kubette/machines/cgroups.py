@@ -7,7 +7,9 @@ import contextlib
 import os
 from pathlib import Path
 
-from kubette.machines import namespaces
+from kubette.machines import controllers, namespaces
+
+MOUNT_POINT = Path("/sys/fs/cgroup")
 
 
 def hierarchy() -> Path | None:
@@ -27,12 +29,35 @@ def _own(base: Path) -> Path:
     return base
 
 
+def _name(cluster: str) -> str:
+    return f"kubette-{cluster}-{os.getpid()}"
+
+
+def make_with_controllers(cluster: str) -> Path:
+    """`make` for machines that run runc. Raises OSError.
+
+    Where the controllers are of version 2 it lies at the top, as Docker's do: the caller's own group has processes, and so hands none down.
+    """
+    base = hierarchy()
+    if base is None:
+        raise OSError("containerd's machines need control groups of version 2, and none are mounted on this host")
+    if controllers.hierarchies():
+        group = _own(base) / _name(cluster)
+        group.mkdir()
+        return group
+    controllers.hand_down(base)
+    group = base / _name(cluster)
+    group.mkdir()
+    controllers.hand_down(group)
+    return group
+
+
 def make(cluster: str) -> Path | None:
     """A group for a cluster's machines, below the caller's own; None where that is forbidden."""
     base = hierarchy()
     if base is None:
         return None
-    group = _own(base) / f"kubette-{cluster}-{os.getpid()}"
+    group = _own(base) / _name(cluster)
     try:
         group.mkdir()
         probe = group / "probe"
@@ -68,11 +93,12 @@ def freeze(group: Path, frozen: bool) -> bool:
     return True
 
 
-def remove(group: Path) -> None:
-    """Remove a group that has no process any more, with the groups inside it."""
-    for folder, _, _ in os.walk(group, topdown=False):
-        with contextlib.suppress(OSError):
-            os.rmdir(folder)
+def remove(cluster_group: Path, machine: str = "") -> None:
+    """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with the groups inside."""
+    for group in (cluster_group, *(each.group / cluster_group.name for each in controllers.hierarchies())):
+        for folder, _, _ in os.walk(group / machine, topdown=False):
+            with contextlib.suppress(OSError):
+                os.rmdir(folder)
 
 
 def mount_own(target: Path) -> None:
@@ -87,7 +113,7 @@ def remove_leftovers(cluster: str) -> None:
     if base is None:
         return
     prefix = f"kubette-{cluster}-"
-    for group in _own(base).glob(f"{prefix}[0-9]*"):
+    for group in [found for parent in {base, _own(base)} for found in parent.glob(f"{prefix}[0-9]*")]:
         pid = group.name.removeprefix(prefix)
         if pid.isdigit() and not _is_alive(int(pid)):
             remove(group)

@@ -60,7 +60,7 @@ def join(pid: int) -> None:
 
 def _join_cgroup(pid: int) -> None:
     """Be in the machine's control group too (where it has one), so that a pause stops this process with the others."""
-    from kubette.machines import cgroups
+    from kubette.machines import cgroups, controllers
 
     base = cgroups.hierarchy()
     if base is None:
@@ -69,6 +69,9 @@ def _join_cgroup(pid: int) -> None:
         group = base / line[3:].strip().lstrip("/")
         if line.startswith("0::") and "kubette-" in line:
             cgroups.join(group)
+    for hierarchy in controllers.hierarchies(pid):
+        if hierarchy.group.parent.name.startswith("kubette-"):
+            cgroups.join(hierarchy.group)
 
 
 def environment(term: str) -> dict[str, str]:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base import hostname
-from kubette.machines import cgroups, etc_files, layout, namespaces, network, root_tree, spec, ssh
+from kubette.machines import cgroups, controllers, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
 from kubette.oci import door as image_door
 from kubette.stdx import saved_text
 
@@ -85,8 +85,13 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
     switch = network.open_netlink()  # stays in the switch when this process moves on
     kinds = namespaces.CLONE_NEWNS | namespaces.CLONE_NEWUTS | namespaces.CLONE_NEWIPC | namespaces.CLONE_NEWNET | namespaces.CLONE_NEWPID
+    hierarchies = controllers.hierarchies() if boot.cluster.has_containerd else []
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
+        for hierarchy in hierarchies:
+            controllers.join(hierarchy, *boot.cgroup.parts[-2:])
+    elif boot.cluster.has_containerd:  # runc would make its groups among the host's
+        raise OSError(f"cannot enter the control group {boot.cgroup}")
     namespaces.unshare(kinds)
     network.connect(switch, boot.machine, os.getpid())
     switch.close()
@@ -96,7 +101,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         return
     code = 1
     try:
-        code = _pid_1(boot, channel)
+        code = _pid_1(boot, channel, hierarchies)
     except BaseException as error:
         # After `up` the socket is closed and the console is where PID 1 complains.
         try:
@@ -109,7 +114,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         os._exit(code)
 
 
-def _pid_1(boot: Boot, channel: socket.socket) -> int:
+def _pid_1(boot: Boot, channel: socket.socket, hierarchies: list[controllers.Hierarchy]) -> int:
     if channel.recv(2) != b"go":
         return 1
     # Machines have no power without their supervisor: nothing of a cluster can be left behind.
@@ -122,6 +127,12 @@ def _pid_1(boot: Boot, channel: socket.socket) -> int:
     root_tree.seed(root, boot.machine, boot.cluster)
     doors = {ssh.DOOR: boot.layout.ssh_socket, image_door.SOCKET: boot.layout.image_socket}
     root_tree.assemble(root, boot.layout, doors)
+    if boot.cluster.has_containerd:
+        real_node.equip(hierarchies)
+        root_tree.drop_capabilities(but="CAP_MKNOD")  # runc makes a container's devices
+    else:
+        cgroups.mount_own(cgroups.MOUNT_POINT)
+        root_tree.drop_capabilities()
     namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
     network.configure(boot.machine)
     _become_init()

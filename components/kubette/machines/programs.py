@@ -10,7 +10,7 @@ import os
 import shlex
 import shutil
 import sys
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from kubette.component_base import interpreter, programs
@@ -60,14 +60,15 @@ def write(folder: Path, names: Iterable[str]) -> None:
         _write_script(folder / name, programs.script(programs.PROGRAMS[name], sys.executable))
 
 
-def write_layer(target: Path) -> None:
-    """(Re)make the tree at `target`."""
+def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
+    """(Re)make the tree at `target`, without the programs for which the host's own are wanted."""
     if target.exists():
         shutil.rmtree(target)
     for folder in ("usr/bin", "usr/sbin"):
         (target / folder).mkdir(parents=True)
-    write(target / "usr/bin", programs.PROGRAMS)
-    write(target / "usr/sbin", [name for name in programs.PROGRAMS if os.path.lexists(f"/usr/sbin/{name}")])
+    names = [name for name in programs.PROGRAMS if name not in hosts_own]
+    write(target / "usr/bin", names)
+    write(target / "usr/sbin", [name for name in names if os.path.lexists(f"/usr/sbin/{name}")])
     _put_kubectl(target / "usr/bin/kubectl")
     _write_script(target / "usr/bin/sudo", SUDO)
     python = shlex.quote(sys.executable)

@@ -12,7 +12,7 @@ import uuid
 from pathlib import Path
 
 from kubette.component_base import interpreter, shipped_files
-from kubette.machines import cgroups, etc_files, layout, namespaces, spec
+from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
 from kubette.stdx import files
@@ -84,6 +84,9 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     for name in COPIED_FROM_ETC:
         _copy_public(Path("/etc", name), root / "etc" / name)
     own_files = {**etc_files.files(machine, cluster, uuid.uuid4().hex), **new_machine.files(cluster.kubernetes_version, _architecture())}
+    if cluster.has_containerd:
+        own_files |= containerd_files.files(cluster, real_node.snapshotter(root))
+        real_node.install_plugins(root)
     for name, (text, mode) in own_files.items():
         if name == "etc/hosts" or not (root / name).exists():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -202,7 +205,6 @@ def _fresh_directories(root: Path) -> None:
         namespaces.mount("sysfs", root / "sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_RDONLY)
     except OSError:
         namespaces.bind("/sys", root / "sys", read_only=True)
-    cgroups.mount_own(root / "sys/fs/cgroup")
 
 
 def _doors(root: Path, doors: dict[str, Path]) -> None:
@@ -239,7 +241,7 @@ def _devices(root: Path) -> None:
 
 
 def _protect_host() -> None:
-    """Where no user namespace stands between machine and host (root), keep the host's kernel settings, clock and disks out of reach."""
+    """Where no user namespace stands between machine and host (root), keep the host's kernel settings out of reach."""
     if not _is_hosts_root():
         return
     for path in ("/proc/sys/net", "/proc/sys"):
@@ -247,18 +249,17 @@ def _protect_host() -> None:
     _read_only_alone("/proc/sys")
     if os.path.exists("/proc/sysrq-trigger"):
         namespaces.bind("/dev/null", "/proc/sysrq-trigger")
-    drop_capabilities()
 
 
 def _is_hosts_root() -> bool:
     return Path("/proc/self/uid_map").read_text().split() == ["0", "0", "4294967295"]
 
 
-def drop_capabilities() -> None:
+def drop_capabilities(but: str = "") -> None:
     """What no program of a machine may have, from the next one that is executed on."""
     if _is_hosts_root():
-        for number in CAPABILITIES_DROPPED.values():
-            namespaces.drop_capability_bound(number)
+        for name in CAPABILITIES_DROPPED.keys() - {but}:
+            namespaces.drop_capability_bound(CAPABILITIES_DROPPED[name])
 
 
 def _read_only_alone(path: str) -> None:

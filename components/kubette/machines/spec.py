@@ -23,6 +23,7 @@ MACHINES_MAX = 200  # addresses .11 to .210 of the switch's /24
 CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 nobody has measured
 
 STYLES = ("kubeadm", "systemd")
+RUNTIMES = ("embedded", "containerd")
 # Of the way out, in the order in which "auto" tries them. With Debian 12's pasta a closed port, or a half-closed connection, is waited for in vain.
 CARRIERS = ("slirp4netns", "relay", "pasta")
 ETCD_MACHINE = "etcd-server"
@@ -76,6 +77,11 @@ class Cluster:
     way_out: str = "auto"
     host_ports: tuple[int, ...] = ()
     runtime: str = "embedded"
+
+    @property
+    def has_containerd(self) -> bool:
+        """Whether its machines run the host's containerd and runc."""
+        return self.runtime == "containerd"
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:

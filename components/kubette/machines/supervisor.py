@@ -130,8 +130,8 @@ class Supervisor:
         """Serve until `Shutdown` or a signal; `ready` is called when the control socket is open."""
         namespaces.adopt_orphans()
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
-        programs.write_layer(self._layout.programs)
-        self._cgroup = cgroups.make(self._cluster.name)
+        programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
+        self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(self._cluster.name)
         self._switch_fd = _make_switch()
         for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             self._loop.on_signal(which, lambda: self._close_down(power.DOWN_TIMEOUT_S))
@@ -389,7 +389,7 @@ class Supervisor:
         slot.state, slot.pid, slot.started = State.OFF, 0, 0.0
         slot.reason = slot.error or outcome.reason
         if self._cgroup is not None:
-            cgroups.remove(self._cgroup / slot.machine.name)
+            cgroups.remove(self._cgroup, slot.machine.name)
         log.info("Machine went off", machine=slot.machine.name, reason=slot.reason)
         if outcome.reboots and not failed_boot and not self._is_closing and self._may_reboot(slot):
             self._boot(slot)
