@@ -115,9 +115,13 @@ def _get(doc: Any, path: str, op: str) -> Any:
 def _find(doc: Any, path: str, op: str) -> tuple[Any, str]:
     """The container and key a path ends at."""
     parent, _, _ = path.rpartition("/")
-    holder = _get(doc, parent, op)
+    try:
+        holder = _get(doc, parent, op)
+    except PatchError:
+        holder = None
     if not isinstance(holder, dict | list):
-        raise PatchError(f"{op} operation does not apply: doc is missing path: {path}: missing value")
+        shown = f'"{path}"' if op in ("add", "remove") else path
+        raise PatchError(f"{op} operation does not apply: doc is missing path: {shown}: missing value")
     return holder, _tokens(path, op)[-1]
 
 
@@ -142,7 +146,7 @@ def _remove(doc: Any, path: str, op: str) -> tuple[Any, Any]:
     if isinstance(holder, list):
         return doc, holder.pop(_index(holder, key, op))
     if key not in holder:
-        raise PatchError(f"{op} operation does not apply: doc is missing key: {path}: missing value")
+        raise PatchError(f"error in {op} for path: '{path}': Unable to remove nonexistent key: {key}: missing value")
     return doc, holder.pop(key)
 
 

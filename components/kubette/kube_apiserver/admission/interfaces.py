@@ -158,4 +158,5 @@ class Chain:
 
 def forbidden(attrs: AdmissionAttributes, reason: str) -> ApiError:
     """`pods "web" is forbidden: <reason>`, 403."""
-    return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, attrs.name, reason)
+    name = attrs.name or ((attrs.object or {}).get("metadata") or {}).get("generateName", "")
+    return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, name, reason)

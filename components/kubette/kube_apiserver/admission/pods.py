@@ -8,6 +8,7 @@ from typing import Any
 from kubette.api.pod_containers import without_ephemeral
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
 
+_TOKEN_VOLUME = "kube-api-access-"
 _TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _TOKEN_LIFETIME_S = 3607  # upstream's value: recognisable, and an hour with a margin
 _ACCOUNT_ATTEMPTS, _ACCOUNT_INTERVAL_S = 10, 0.15
@@ -71,9 +72,13 @@ class ServiceAccount(OnPodCreate):
         wanting = [c for c in without_ephemeral(spec) if all(m.get("mountPath") != _TOKEN_PATH for m in c.get("volumeMounts") or ())]
         if not wanting:
             return
-        volume = "kube-api-access-" + "".join(self._rng.choices(_SUFFIX_ALPHABET, k=5))
+        # A container that a webhook has added shares the volume of the first round.
+        present = next((one["name"] for one in spec.get("volumes") or () if one.get("name", "").startswith(_TOKEN_VOLUME)), "")
+        volume = present or _TOKEN_VOLUME + "".join(self._rng.choices(_SUFFIX_ALPHABET, k=5))
         for container in wanting:
             container.setdefault("volumeMounts", []).append({"mountPath": _TOKEN_PATH, "name": volume, "readOnly": True})
+        if present:
+            return
         sources = [
             {"serviceAccountToken": {"expirationSeconds": _TOKEN_LIFETIME_S, "path": "token"}},
             {"configMap": {"items": [{"key": "ca.crt", "path": "ca.crt"}], "name": "kube-root-ca.crt"}},

@@ -37,6 +37,12 @@ async def create_named_inside(call: Call) -> Answer:
 
 async def bind(call: Call, binding: Object, dry_run: bool) -> None:
     """Raises Conflict when the pod has a node already or is being deleted."""
+    write.settle_metadata(call, binding)
+    attrs = write.attributes(call, Operation.create, binding, None, dry_run)
+    attrs.subresource = "binding"  # also of the old `bindings`
+    await call.core.chain.admit(attrs)
+    await call.core.chain.validate(attrs)
+    binding = attrs.object or binding
     target = binding.get("target") or {}
     errors = []
     if target.get("kind", "Node") not in ("", "Node"):
@@ -45,9 +51,6 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         errors.append(field_errors.required("target.name"))
     if errors:
         raise status.invalid("Binding", call.info.name, errors)
-    attrs = write.attributes(call, Operation.create, binding, None, dry_run)
-    attrs.subresource = "binding"  # also of the old `bindings`
-    await call.core.chain.admit(attrs)
     uid, version = meta.uid(binding), meta.resource_version(binding)
 
     async def change(pod: Object) -> Object | Remove:

@@ -7,10 +7,11 @@ from dataclasses import replace
 from typing import Any
 
 from kubette.apimachinery import meta, selectors, status
+from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, delete, options, render
+from kubette.kube_apiserver.verbs import body, delete, options, render, write
 
 Object = dict[str, Any]
 
@@ -23,6 +24,8 @@ async def create(call: Call) -> Answer:
     eviction = await body.read_object(call, "policy/v1", "Eviction", schema, opts.validation)
     if meta.name(eviction) and meta.name(eviction) != call.info.name:
         raise status.bad_request("name in URL does not match name in Eviction object")
+    write.settle_metadata(call, eviction)
+    eviction = await write.admit_body(call, Operation.create, eviction, dry_run=opts.dry_run)
     deleting = delete.parse_options(eviction.get("deleteOptions") or {})
     deleting = replace(deleting, dry_run=deleting.dry_run or opts.dry_run)
     store = call.resource.store

@@ -4,6 +4,7 @@ from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
@@ -18,9 +19,11 @@ async def replace(call: Call) -> Answer:
     update.check_name(call, wanted)
 
     async def change(old: Object) -> Object | Remove:
-        write.check_update(call, copy(wanted), old)
+        said = copy(wanted)
+        write.check_update(call, said, old)
+        said = await write.admit_body(call, Operation.update, said, old, opts.dry_run)
         new = copy(old)
-        finalizers = (wanted.get("spec") or {}).get("finalizers")
+        finalizers = (said.get("spec") or {}).get("finalizers")
         if finalizers:
             new.setdefault("spec", {})["finalizers"] = finalizers
         else:

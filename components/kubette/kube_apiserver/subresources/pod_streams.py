@@ -9,6 +9,7 @@ from kubette.kube_apiserver import node_proxy
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.subresources import kubelet_location
 from kubette.kube_apiserver.subresources.kubelet_location import Location
 from kubette.kube_apiserver.verbs import write
@@ -36,11 +37,20 @@ def _node_location(call: Call, node: Object, target: str) -> Location:
     return Location("https", host, kubelet_location.kubelet_port(node), target)
 
 
-async def _connect(call: Call, options: Object) -> None:
-    """Admission of a CONNECT."""
-    attrs = write.attributes(call, Operation.connect, options, None, False)
-    await call.core.chain.admit(attrs)
-    await call.core.chain.validate(attrs)
+async def _admit(call: Call) -> None:
+    """A CONNECT, whose object is the query as PodExecOptions and its like. Before anything is looked up."""
+    subresource, query = call.info.subresource, call.request.query
+    row = call.resource.kind.subresource(subresource)
+    assert row is not None
+    given: Object = {"kind": row.kind, "apiVersion": "v1"}
+    if subresource == "proxy":
+        given["path"] = call.info.tail
+    elif subresource == "portforward":
+        given["ports"] = [_port(port) for ports in query.getall("ports", []) for port in ports.split(",")]
+    else:
+        given |= {name: is_true(query.get(name)) for name in ("stdin", "stdout", "stderr", "tty")}
+        given |= {"container": query.get("container"), "command": subresource == "exec" and query.getall("command", [])}
+    await write.admit_body(call, Operation.connect, {name: value for name, value in given.items() if value})
 
 
 async def log(call: Call) -> Streamed:
@@ -51,12 +61,12 @@ async def log(call: Call) -> Streamed:
 
 async def connect(call: Call) -> Streamed:
     """exec, attach and portforward: only as an upgraded connection."""
+    await _admit(call)
     pod = await _pod(call)
     if "upgrade" not in call.request.headers.get("Connection", "").lower():
         raise status.bad_request("Upgrade request required")
     subresource = call.info.subresource
     location = await _kubelet(call, pod, kubelet_location.stream_target(pod, subresource, call.query))
-    await _connect(call, {"kind": {"exec": "PodExecOptions", "attach": "PodAttachOptions"}.get(subresource, "PodPortForwardOptions")})
     return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=True)
 
 
@@ -71,7 +81,6 @@ def _query(call: Call) -> str:
 
 
 async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
-    await _connect(call, {"kind": "ProxyOptions"})
     if "upgrade" in call.request.headers.get("Connection", "").lower():
         return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=kubelet)
     path = call.request.rel_url.raw_path
@@ -95,6 +104,7 @@ def split_name(text: str) -> tuple[str, str, str]:
 
 
 async def proxy_node(call: Call) -> Streamed:
+    await _admit(call)
     scheme, name, port = split_name(call.info.name)
     node = await call.core.lister.get("", "nodes", "", name)
     if node is None:
@@ -113,6 +123,7 @@ def _port(text: str) -> int:
 
 
 async def proxy_pod(call: Call) -> Streamed:
+    await _admit(call)
     scheme, name, port = split_name(call.info.name)
     store = call.resource.store
     assert store is not None
@@ -128,6 +139,7 @@ async def proxy_pod(call: Call) -> Streamed:
 
 async def proxy_service(call: Call) -> Streamed:
     """A service is proxied to one of its ready endpoints, not through its address: the API server need not have kube-proxy."""
+    await _admit(call)
     scheme, name, wanted = split_name(call.info.name)
     store = call.resource.store
     assert store is not None

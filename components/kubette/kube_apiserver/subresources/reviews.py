@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth import reviews, token_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
@@ -19,7 +20,7 @@ async def _read(call: Call) -> Object:
     for name in ("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "selfLink", "uid"):
         obj["metadata"].pop(name, None)
     write.track_create(call, obj, opts)
-    return obj
+    return await write.admit_body(call, Operation.create, obj, dry_run=opts.dry_run)
 
 
 async def create(call: Call) -> Answer:
@@ -52,5 +53,6 @@ async def create_token(call: Call) -> Answer:
         raise status.path_not_found()
     meta.metadata(obj).setdefault("name", call.info.name)
     meta.metadata(obj).setdefault("namespace", call.info.namespace)
+    obj = await write.admit_body(call, Operation.create, obj)
     made = await token_request.create(obj, call.info.namespace, call.info.name, identity.issuer, call.core.lister, identity.audiences)
     return render.plain(call, made, 201)

@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.apimachinery import apply, field_errors, meta, selectors, status, validation
 from kubette.apimachinery.schema import ANY, Schema
+from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.extensions.custom_resources import scale_paths
 from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
@@ -105,6 +106,7 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
             raise status.conflict(call.resource.kind.group_resource, meta.name(old))
         if uid and uid != meta.uid(old):
             raise write.precondition_failed(call, meta.name(old), "UID", uid, meta.uid(old))
+        wanted = await write.admit_body(call, Operation.update, wanted, scale_of(call, old), opts.dry_run)
         replicas = (wanted.get("spec") or {}).get("replicas") or 0
         if replicas == _UNSET and _lacks_replicas(call, old):
             raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')

@@ -55,12 +55,24 @@ class AdmittedRequest:
         return head | {name: [value] if name == "dryRun" else value for name, value in given.items()}
 
     async def shown(self, obj: Object | None, version: Version) -> Object | None:
-        return obj if obj is None or self.body_kind is not None else await self.call.resource.convert(obj, self._resource_of(version).kind)
+        if obj is None or self.body_kind is not None:
+            return obj
+        kind = self._resource_of(version).kind
+        obj = await self.call.resource.convert(obj, kind)
+        return {**obj, "status": {}} if self._always_has_status and "status" not in obj else obj
+
+    @property
+    def _always_has_status(self) -> bool:
+        """A struct of Go's has it also when it is new; here it is added after admission."""
+        kind = self.call.resource.kind
+        return self.operation is Operation.create and kind.has_status() and not kind.is_custom
 
     async def taken(self, changed: Object, version: Version) -> Object:
         resource, kind = self._resource_of(version), version.kind
         schema = resource.schema if self.body_kind is None else self.call.core.resources.schemas.for_gvk(*kind)
         changed["apiVersion"], changed["kind"] = kind.api_version, kind.kind
+        if changed.get("metadata") is None and self.operation is not Operation.connect:
+            changed["metadata"] = {}
         try:
             if schema is not None:
                 validation.conform(changed, schema)
@@ -68,7 +80,9 @@ class AdmittedRequest:
             raise status.internal(str(error)) from None
         if self.body_kind is None:
             changed = await resource.convert(changed, self.call.resource.stored)
-            resource.strategy.default(changed)
+            self.call.resource.strategy.default(changed)
+            if self._always_has_status and self.call.resource.strategy.initial_status is not None:
+                changed.pop("status", None)
         return changed
 
 

@@ -25,6 +25,8 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
     """Admit, validate and store a decoded object of the served version."""
     write.settle_metadata(call, obj)
     obj = call.resource.to_stored(obj)
+    write.track_create(call, obj, opts)
+    obj = await write.admit_create(call, obj, opts)
     prefix = meta.metadata(obj).get("generateName") if not meta.name(obj) else ""
     attempts = GENERATE_ATTEMPTS if prefix else 1
     for attempt in range(attempts):
@@ -42,7 +44,6 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
 
 
 async def create_named(call: Call, obj: dict[str, Any], opts: options.WriteOptions) -> Record:
-    write.track_create(call, obj, opts)
     async with hooks.allocating(call, obj, None, opts.dry_run):
         prepared = await write.prepare_create(call, obj, opts)
         record = await persist.create(call, prepared, opts.dry_run)

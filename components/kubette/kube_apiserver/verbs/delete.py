@@ -166,9 +166,10 @@ async def delete(call: Call, opts: DeleteOptions) -> tuple[Object, bool]:
     async def change(old: Object) -> Object | Remove:
         nonlocal removed
         check_preconditions(call, old, opts)
-        attrs = write.attributes(call, Operation.delete, None, old, opts.dry_run, opts.raw, meta.name(old))
-        await call.core.chain.admit(attrs)
-        await call.core.chain.validate(attrs)
+        if call.info.subresource != "eviction":  # that was admitted as an Eviction
+            attrs = write.attributes(call, Operation.delete, None, old, opts.dry_run, opts.raw, meta.name(old))
+            await call.core.chain.admit(attrs)
+            await call.core.chain.validate(attrs)
         outcome = plan_delete(call, old, opts)
         removed = isinstance(outcome, Remove)
         return outcome

@@ -20,7 +20,6 @@ async def allocating(call: Call, obj: Object, old: Object | None, dry_run: bool)
     if allocators is None or (stored.group, stored.resource) != ("", "services"):
         yield
         return
-    call.resource.strategy.default(obj)  # the type of a Service decides what it needs
     async with allocators.allocating(obj, old, dry_run):
         yield
 

@@ -14,7 +14,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, hooks, options, persist, render, update, write
+from kubette.kube_apiserver.verbs import body, options, persist, render, update, write
 
 Object = dict[str, Any]
 
@@ -134,8 +134,7 @@ def check_options(call: Call, patch_type: str) -> None:
 async def _finish(call: Call, patched: Object, old: Object, opts: options.WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
     write.settle_metadata(call, patched)
     new = call.resource.to_stored(patched)
-    async with hooks.allocating(call, new, old, opts.dry_run):
-        return await write.prepare_update(call, new, old, opts, subresource, tracked)
+    return await write.prepare_update(call, new, old, opts, subresource, tracked)
 
 
 async def read_configuration(call: Call, api_version: str, kind: str, field_validation: str) -> Object:
@@ -194,8 +193,7 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         meta.metadata(merged).pop("resourceVersion", None)
         write.settle_metadata(call, merged)
         new = call.resource.to_stored(merged)
-        async with hooks.allocating(call, new, None, opts.dry_run):
-            return await write.prepare_create(call, new, opts)
+        return await write.create_in_update(call, new, opts)
 
     found = await persist.update(call, change, opts.dry_run, create=not subresource)
     return render.one(call, found, 201 if created else 200)

@@ -7,7 +7,7 @@ from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, hooks, options, persist, render, write
+from kubette.kube_apiserver.verbs import body, options, persist, render, write
 
 Object = dict[str, Any]
 
@@ -31,9 +31,8 @@ async def handle(call: Call, subresource: str = "") -> Answer:
         new = copy(wanted)
         if not old:
             write.track_create(call, new, opts)
-            return await write.prepare_create(call, new, opts)
-        async with hooks.allocating(call, new, old, opts.dry_run):
-            return await write.prepare_update(call, new, old, opts, subresource)
+            return await write.create_in_update(call, new, opts)
+        return await write.prepare_update(call, new, old, opts, subresource)
 
     found = await persist.update(call, change, opts.dry_run, create=creates)
     return render.one(call, found, 201 if created else 200)

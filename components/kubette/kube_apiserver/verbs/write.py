@@ -1,6 +1,6 @@
 """What create, update, patch and the writing subresources share: admission, strategy, managed fields, metadata rules.
 
-The order is upstream's: defaults, managed fields of a new object, mutating admission, preparation, managed fields of an old one, validation, validating
+The order is upstream's: defaults, managed fields of a new object, mutating admission, allocation, preparation, managed fields of an old one, validation, validating
 admission, storage. A function given to `Store.update` runs again when somebody else was faster, so everything here starts from the object it is given and
 keeps nothing.
 """
@@ -13,8 +13,9 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import admitted_request, cluster_policy
+from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
 Object = dict[str, Any]
@@ -110,8 +111,52 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
     apply.track_update(None, obj, options.manager, resource.stored.api_version, call.core.now(), stored_schema(call))
 
 
+def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
+    """A new object as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
+    work = _admit_create(call, obj, options)
+    return work if call.trail is None else _measured(call, work)
+
+
+async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Object:
+    metadata = meta.metadata(obj)
+    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
+        raise status.bad_request("resourceVersion should not be set on objects to be created")
+    for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
+        metadata.pop(name, None)
+    call.resource.strategy.default(obj)
+    return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
+
+
+async def _mutated(call: Call, attrs: AdmissionAttributes) -> Object:
+    """Plugins change the object in place; after a webhook or a policy it is another, which is trusted no more than a client's."""
+    given = attrs.object
+    await call.core.chain.admit(attrs)
+    assert attrs.object is not None
+    if attrs.object is not given:
+        settle_metadata(call, attrs.object)
+    return attrs.object
+
+
+async def admit_body(call: Call, operation: Operation, obj: Object, old: Object | None = None, dry_run: bool = False) -> Object:
+    """Both rounds of admission for what is not stored as it is: a Scale, an Eviction, a review, the options of a connection."""
+    attrs = attributes(call, operation, obj, old, dry_run)
+    await call.core.chain.admit(attrs)
+    await call.core.chain.validate(attrs)
+    assert attrs.object is not None
+    return attrs.object
+
+
+async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Object:
+    """A PUT or an apply of what is not there: the object has the name of the path, whatever admission says."""
+    obj = await admit_create(call, obj, options)
+    if meta.name(obj) != call.info.name:
+        raise status.bad_request(f"the name of the object ({meta.name(obj)}) does not match the name on the URL ({call.info.name})")
+    async with hooks.allocating(call, obj, None, options.dry_run):
+        return await prepare_create(call, obj, options)
+
+
 def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
-    """A new object, with its managed fields, ready for storage."""
+    """An admitted object, ready for storage."""
     work = _prepare_create(call, obj, options)
     return work if call.trail is None else _measured(call, work)
 
@@ -119,15 +164,6 @@ def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[
 async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Object:
     resource, core = call.resource, call.core
     strategy = resource.strategy
-    metadata = meta.metadata(obj)
-    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
-        raise status.bad_request("resourceVersion should not be set on objects to be created")
-    for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
-        metadata.pop(name, None)
-    strategy.default(obj)
-    attrs = attributes(call, Operation.create, obj, None, options.dry_run)
-    await core.chain.admit(attrs)
-    obj = attrs.object if attrs.object is not None else obj
     metadata = meta.metadata(obj)
     metadata["uid"], metadata["creationTimestamp"] = core.new_uid(), core.now()
     if strategy.initial_status is not None and resource.kind.has_status():
@@ -140,8 +176,7 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
         )
     for text in strategy.warnings(obj):
         call.warn(text)
-    attrs.object = obj
-    await core.chain.validate(attrs)
+    await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     return obj
 
 
@@ -190,24 +225,39 @@ def prepare_update(
 
 
 async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
-    resource, core = call.resource, call.core
-    strategy = resource.strategy
     check_update(call, obj, old)
-    strategy.default(obj)
+    call.resource.strategy.default(obj)
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
-    await core.chain.admit(attrs)
-    obj = attrs.object if attrs.object is not None else obj
-    strategy.prepare_for_update(obj, old, subresource, call.context())
-    if not tracked:
-        apply.track_update(old, obj, options.manager, resource.stored.api_version, core.now(), stored_schema(call), subresource)
+    is_admitted = subresource == "scale"  # as a Scale
+    mutated = obj if is_admitted else await _mutated(call, attrs)
+    if mutated is not obj:
+        check_update(call, mutated, old)
+    async with hooks.allocating(call, mutated, old, options.dry_run):
+        call.resource.strategy.prepare_for_update(mutated, old, subresource, call.context())
+        if not tracked:
+            _track_update(call, obj, mutated, old, options.manager, subresource)
+        _validate_update(call, mutated, old, subresource)
+        if not is_admitted:
+            await call.core.chain.validate(attrs)
+    return Remove(mutated) if is_finished(call, mutated, old) else mutated
+
+
+def _track_update(call: Call, said: Object, mutated: Object, old: Object, manager: str, subresource: str) -> None:
+    """The author owns what he said; what a webhook or a policy has made of it is nobody's."""
+    if said is not mutated:
+        call.resource.strategy.prepare_for_update(said, old, subresource, call.context())
+    apply.track_update(old, said, manager, call.resource.stored.api_version, call.core.now(), stored_schema(call), subresource)
+    restore(mutated["metadata"], said["metadata"], "managedFields")
+
+
+def _validate_update(call: Call, obj: Object, old: Object, subresource: str) -> None:
+    resource = call.resource
+    strategy = resource.strategy
     errors = strategy.validate_update(obj, old, subresource) + ([] if subresource == "status" else _policy_errors(call, obj))
     if errors:
         raise status.invalid(resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor))
     for text in strategy.warnings(obj, old):
         call.warn(text)
-    attrs.object = obj
-    await core.chain.validate(attrs)
-    return Remove(obj) if is_finished(call, obj, old) else obj
 
 
 def _policy_errors(call: Call, obj: Object) -> list[FieldError]:

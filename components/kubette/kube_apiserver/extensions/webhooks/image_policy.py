@@ -29,7 +29,6 @@ ANSWERS_MAX = 1024  # then the oldest is forgotten
 TIMEOUT_S = 30
 RETRIES, BACKOFF_FACTOR = 4, 1.5
 PASSING = (429, 500, 504)  # codes after which another attempt may do better
-FAILED_OPEN = "alpha.image-policy.k8s.io/failed-open"
 AUDIT = "imagepolicywebhook.image-policy.k8s.io/"
 
 _NUMBER, _FLAG = Schema("integer", format="int64"), Schema("boolean")
@@ -76,7 +75,6 @@ class ImagePolicyWebhook(Plugin):
             if not self._fails_open:
                 raise forbidden(attrs, str(error)) from error
             attrs.annotate(AUDIT + "failed-open", "true")
-            pod["metadata"]["annotations"] = {**meta.annotations(pod), FAILED_OPEN: "true"}
             return
         for key, value in (said.get("auditAnnotations") or {}).items():
             attrs.annotate(AUDIT + key, value)
