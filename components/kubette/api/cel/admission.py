@@ -4,10 +4,10 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kubette.api.cel.checker import Environment, usable_minor
+from kubette.api.cel.checker import JSON_PATCH, Environment, usable_minor
 from kubette.api.cel.library.authorizer import Asking, ResourceCheck
 from kubette.api.cel.program import Program, Unusable
-from kubette.api.cel.types import BOOL, DYN, INT, OPTIONAL, STRING, TIMESTAMP, Type, list_of, map_of, object_of
+from kubette.api.cel.types import BOOL, DYN, INT, NULL, OPTIONAL, STRING, TIMESTAMP, Type, list_of, map_of, object_of
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, invalid
 
@@ -102,6 +102,18 @@ class Compiler:
             wanted = " ".join(one.full_name for one in results)
             return Expression(text, None, f"must evaluate to {f'one of [{wanted}]' if results[1:] else wanted} but got {program.type.full_name}")
         return Expression(text, program)
+
+    def condition(self, text: str) -> Expression:
+        return self.compile(text, BOOL)
+
+    def message(self, text: str) -> Expression:
+        return self.compile(text, STRING, has_authorizer=False)
+
+    def annotation(self, text: str) -> Expression:
+        return self.compile(text, STRING, NULL)
+
+    def patch(self, patch_type: str, text: str) -> Expression:
+        return self.compile(text, list_of(JSON_PATCH) if patch_type == "JSONPatch" else Type("Object"), has_patches=True)
 
     def define(self, name: str, text: str) -> Expression:
         """A variable, for all that is compiled after it."""

@@ -8,6 +8,7 @@ from typing import Any
 
 from kubette.api.cel import types
 from kubette.api.cel.library import times
+from kubette.api.cel.syntax import RESERVED
 from kubette.api.cel.types import Type
 from kubette.api.cel.values import Duration, EvaluationError, UnorderedList
 
@@ -16,9 +17,6 @@ Reader = Callable[[Any], Any]
 
 REQUEST_BYTES_MAX = 3 * 1024 * 1024
 _CONTENT_BYTES_MAX = REQUEST_BYTES_MAX - 2  # within quotes or brackets
-_RESERVED = re.compile(
-    "__(true|false|null|in|as|break|const|continue|else|for|function|if|import|let|loop|package|namespace|return|var|void|while)__"
-)
 _ESCAPES = {"__underscores__": "__", "__dot__": ".", "__dash__": "-", "__slash__": "/"}
 _SCALARS = {"boolean": types.BOOL, "integer": types.INT, "number": types.DOUBLE}
 # format → type, and the fewest and most bytes in JSON
@@ -52,8 +50,8 @@ def properties(schema: Schema, is_resource: bool = False) -> Mapping[str, Schema
 
 
 def unescaped(name: str) -> str:
-    if word := _RESERVED.fullmatch(name):
-        return word[1]
+    if name[:2] == name[-2:] == "__" and name[2:-2] in RESERVED:
+        return name[2:-2]
     return re.sub("|".join(_ESCAPES), lambda found: _ESCAPES[found[0]], name)
 
 

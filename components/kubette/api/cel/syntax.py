@@ -18,6 +18,12 @@ from cel_expr_python.ext import ext_optional
 from kubette.api.cel.values import Uint
 from kubette.apimachinery import protobuf
 
+RESERVED = frozenset(
+    {
+        *("true", "false", "null", "in", "as", "break", "const", "continue", "else", "for", "function"),
+        *("if", "import", "let", "loop", "package", "namespace", "return", "var", "void", "while"),
+    }
+)
 NOWHERE = -1
 _CODE_POINTS_MAX = 100_000
 _ISSUES_SHOWN_MAX = 100

@@ -1,11 +1,12 @@
 """Pure: the matchConditions of webhooks and policies: whether they are well made, and whether a request meets them."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
 from kubette.api.cel.admission import Compiler, Expression
-from kubette.api.cel.types import BOOL, DYN
+from kubette.api.cel.types import DYN
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
@@ -28,7 +29,7 @@ def check_match_conditions(
     seen = set()
     for index, condition in enumerate(conditions):
         at, name, text = f"{path}[{index}]", condition.get("name"), (condition.get("expression") or "").strip()
-        errors += compiler.compile(text, BOOL).errors(f"{at}.expression") if text else [required(f"{at}.expression")]
+        errors += compiler.condition(text).errors(f"{at}.expression") if text else [required(f"{at}.expression")]
         errors += [invalid(f"{at}.name", name, problem) for problem in names.qualified_name(name)] if name else [required(f"{at}.name")]
         if name and name in seen:
             errors.append(duplicate(f"{at}.name", name))
@@ -38,13 +39,15 @@ def check_match_conditions(
 
 @lru_cache(maxsize=1024)
 def _compiled(text: str) -> Expression:
-    return Compiler(DYN).compile(text, BOOL)
+    return Compiler(DYN).condition(text)
 
 
-async def matches(conditions: Iterable[Mapping[str, Any]], inputs: Inputs) -> bool:
-    """Raises ConditionError."""
+async def matches(conditions: Sequence[Mapping[str, Any]], inputs: Inputs) -> bool:
+    """They do not see the namespace. Raises ConditionError."""
+    if not conditions:
+        return True
     try:
-        results, _ = await evaluate([_compiled(one["expression"]) for one in conditions], inputs, {}, _BUDGET)
+        results, _ = await evaluate([_compiled(one["expression"]) for one in conditions], replace(inputs, namespace=None), {}, _BUDGET)
     except OutOfBudget as error:
         raise ConditionError(str(error)) from None
     if any(result.value is False for result in results):

@@ -1,0 +1,56 @@
+"""The two admission plugins. Until a policy is bound they cost a look at an empty list, and CEL is not loaded."""
+
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from kubette.component_base.metrics import Registry
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin
+from kubette.kube_apiserver.admission.matching import GROUP
+from kubette.kube_apiserver.auth.interfaces import Authorizer
+from kubette.kube_apiserver.catalogue.live import Catalogue
+
+if TYPE_CHECKING:
+    from kubette.kube_apiserver.extensions.policies.mutating import Mutator
+    from kubette.kube_apiserver.extensions.policies.validating import Validator
+
+# A policy can always be taken back, and cannot keep anybody from being authenticated or authorized.
+_EXEMPT_GROUPS = ("authentication.k8s.io", "authorization.k8s.io")
+
+
+class _PolicyPlugin(Plugin):
+    def __init__(self, catalogue: Catalogue, lister: Lister, authorizer: Authorizer, registry: Registry) -> None:
+        self._lister = lister
+        self._parts = catalogue, lister, authorizer, registry
+
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return not (
+            attrs.resource.endswith("reviews") if attrs.group in _EXEMPT_GROUPS else attrs.group == GROUP and "admissionpolic" in attrs.resource
+        )
+
+
+class ValidatingAdmissionPolicy(_PolicyPlugin):
+    name = "ValidatingAdmissionPolicy"
+
+    @cached_property
+    def _validator(self) -> "Validator":
+        from kubette.kube_apiserver.extensions.policies.validating import Validator
+
+        return Validator(*self._parts)
+
+    async def validate(self, attrs: AdmissionAttributes) -> None:
+        if bindings := await self._lister.list(GROUP, "validatingadmissionpolicybindings"):
+            await self._validator.validate(attrs, await self._lister.list(GROUP, "validatingadmissionpolicies"), bindings)
+
+
+class MutatingAdmissionPolicy(_PolicyPlugin):
+    name = "MutatingAdmissionPolicy"
+
+    @cached_property
+    def _mutator(self) -> "Mutator":
+        from kubette.kube_apiserver.extensions.policies.mutating import Mutator
+
+        return Mutator(*self._parts)
+
+    async def admit(self, attrs: AdmissionAttributes) -> None:
+        if bindings := await self._lister.list(GROUP, "mutatingadmissionpolicybindings"):
+            await self._mutator.mutate(attrs, await self._lister.list(GROUP, "mutatingadmissionpolicies"), bindings)

@@ -1,0 +1,103 @@
+"""Pure: what validating and mutating admission policies have in common."""
+
+import re
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, invalid
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.admissionregistration import match_resources
+from kubette.kube_apiserver.kinds.shared.rules import Errors, optional, required, struct, word
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+
+if TYPE_CHECKING:
+    from kubette.api.cel.admission import Compiler
+
+
+def _api_version(given: str, path: str) -> Errors:
+    if given.count("/") > 1:
+        return [invalid(path, given, f"unexpected GroupVersion string: {given}")]
+    group, _, version = given.rpartition("/")
+    parts = ((group, names.dns1123_subdomain(group)), (version, names.dns1035_label(version)))
+    errors = [invalid(path, part, ",".join(problems)) for part, problems in parts if part and problems]
+    return errors if version else [*errors, invalid(path, given, "version must be specified")]
+
+
+def _kind(given: str, path: str) -> Errors:
+    problems = names.dns1035_label(given.lower())
+    return [invalid(path, given, f"may have mixed case, but should otherwise match: {','.join(problems)}")] if problems else []
+
+
+_SPEC = struct(
+    failurePolicy=word("Fail", "Ignore"),
+    paramKind=optional(struct(apiVersion=required(_api_version), kind=required(_kind))),
+    matchConstraints=required(match_resources.VALID, struct(resourceRules=required())),
+)
+
+
+def _expressions(value: Any) -> Iterator[str]:
+    if isinstance(value, list):
+        for item in value:
+            yield from _expressions(item)
+    elif isinstance(value, dict):
+        for name, one in value.items():
+            yield from (one, one.strip()) if name.lower().endswith("expression") else _expressions(one)
+
+
+class PolicyStrategy(Strategy):
+    has_generation = True
+    allow_unconditional_update = False
+    qualified_finalizers = False
+    counted = ""  # the list whose length `kubectl get` shows
+
+    def default(self, obj: Object) -> None:
+        spec = obj.setdefault("spec", {})
+        spec.setdefault("failurePolicy", "Fail")
+        match_resources.default(spec.get("matchConstraints"))
+
+    def validate(self, obj: Object) -> Errors:
+        return self.validate_metadata(obj) + self._validate(obj, set())
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return self._validate(obj, set(_expressions(old.get("spec"))))
+
+    def _validate(self, obj: Object, stored: set[str]) -> Errors:
+        from kubette.api.cel.admission import Compiler
+        from kubette.api.cel.types import DYN
+        from kubette.kube_apiserver.extensions.cel.match_conditions import check_match_conditions
+
+        spec = obj["spec"]
+        has_params = "paramKind" in spec
+        compiler = Compiler(DYN if has_params else None, "variables" in spec or "mutations" in spec, minor=self.minor, stored=stored)
+        errors = _SPEC(spec, "spec") + self.validate_constraints(spec.get("matchConstraints"), "spec.matchConstraints")
+        errors += check_match_conditions(spec.get("matchConditions", ()), "spec.matchConditions", has_params, stored, self.minor)
+        for at, variable in enumerate(spec.get("variables", ())):
+            errors += _variable(variable, f"spec.variables[{at}]", compiler)
+        return [*errors, *self.validate_effects(obj, compiler)]
+
+    def validate_constraints(self, constraints: Object | None, path: str) -> Errors:
+        return []
+
+    def validate_effects(self, obj: Object, compiler: "Compiler") -> Iterator[FieldError]:
+        """What the policy does with a request that it matches."""
+        raise NotImplementedError
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        spec = cells.spec(obj)
+        kind = "{apiVersion}/{kind}".format(**spec["paramKind"]) if "paramKind" in spec else "<unset>"
+        return [cells.name(obj), len(spec.get(self.counted, ())), kind, cells.age(obj, now)]
+
+
+def _variable(variable: Object, path: str, compiler: "Compiler") -> Iterator[FieldError]:
+    from kubette.api.cel.syntax import RESERVED
+
+    name, text = variable.get("name", ""), variable.get("expression", "")
+    if not name.strip():
+        yield field_errors.required(f"{path}.name", "name is not specified")
+    elif name in RESERVED or not re.fullmatch("[_a-zA-Z][_a-zA-Z0-9]*", name):
+        yield invalid(f"{path}.name", name, "must be a valid CEL identifier")
+    if text.strip():
+        yield from compiler.define(name, text).errors(f"{path}.expression")
+    else:
+        yield field_errors.required(f"{path}.expression", "expression is not specified")

@@ -1,0 +1,62 @@
+"""Checks each generation of a ValidatingAdmissionPolicy once, against the schemas that the server publishes at that time."""
+
+from typing import Any
+
+from kubette.apimachinery import gvk, meta, status
+from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
+from kubette.client.controller import DONE, Result
+from kubette.client.resources import Resource
+from kubette.kube_controller_manager.context import Context
+
+Object = dict[str, Any]
+
+_POLICIES = Resource("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy", namespaced=False)
+_NAME = "validatingadmissionpolicy-status"
+_KINDS_MAX = 10
+
+
+class PolicyStatusController:
+    def __init__(self, context: Context) -> None:
+        self._client = context.client_of(f"{_NAME}-controller")
+        self._policies = context.informer(_POLICIES)
+        self._controller = context.controller(_NAME, self.reconcile, (self._policies,), workers=1)
+        self._policies.on_change(self._controller.enqueue)
+
+    async def run(self) -> None:
+        await self._controller.run()
+
+    async def reconcile(self, name: str) -> Result:
+        policy = self._policies.get(name)
+        if policy is None or (policy.get("status") or {}).get("observedGeneration", 0) >= meta.generation(policy):
+            return DONE
+        warnings = await self._warnings(policy["spec"])
+        found = {"observedGeneration": meta.generation(policy), "typeChecking": {"expressionWarnings": warnings} if warnings else {}}
+        await self._client.apply(_POLICIES, {"metadata": {"name": name}, "status": found}, field_manager=_NAME, force=True, subresource="status")
+        return DONE
+
+    async def _warnings(self, spec: Object) -> list[Object]:
+        from kubette.kube_controller_manager.admission_policy_status import plan  # it loads CEL
+
+        pages: dict[str, Object] = {}
+        kinds = [
+            GroupVersionKind(resource.group, resource.version, served["kind"])
+            for resource in plan.named_resources(spec)
+            for served in (await self._page("", resource, pages)).get("resources") or ()
+            if served["name"] == resource.resource
+        ]
+        types = {kind: found for kind in kinds[:_KINDS_MAX] if (found := plan.type_in(await self._page("/openapi/v3", kind, pages), kind))}
+        param_kind = gvk.of(spec["paramKind"]) if "paramKind" in spec else None
+        params = plan.type_in(await self._page("/openapi/v3", param_kind, pages), param_kind) if param_kind else None
+        return plan.compute_warnings(spec, types, params)
+
+    async def _page(self, prefix: str, of: GroupVersionKind | GroupVersionResource, pages: dict[str, Object]) -> Object:
+        """Empty for a group that is not served, or whose own server is away."""
+        path = f"{prefix}/{'apis' if of.group else 'api'}/{of.api_version}"
+        if path not in pages:
+            try:
+                pages[path] = await self._client.request("GET", path)
+            except status.ApiError as error:
+                if error.code not in (404, 503):
+                    raise
+                pages[path] = {}
+        return pages[path]
