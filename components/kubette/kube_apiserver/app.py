@@ -109,7 +109,7 @@ class App:
             int(minor),
             registry,
             webhooks=self.webhooks,
-            kinds=lambda: catalogue.current.table.kinds,
+            catalogue=catalogue,
             ensure=lambda *what: Loopback(self.core).ensure(*what),
         )
         self.core = Core(

@@ -75,6 +75,12 @@ CONTROLLERS = (
     _entry("horizontal-pod-autoscaler-controller", "horizontalpodautoscaling", "horizontal.controller", "HorizontalController"),
     _entry("disruption-controller", "disruption", "disruption.controller", "DisruptionController"),
     _entry("resourcequota-controller", "resourcequota", "resource_quota.controller", "ResourceQuotaController"),
+    _entry(
+        "validatingadmissionpolicy-status-controller",
+        "validatingadmissionpolicy-status-controller",
+        "admission_policy_status.controller",
+        "PolicyStatusController",
+    ),
     _entry("clusterrole-aggregation-controller", "clusterrole-aggregation", "clusterrole_aggregation.controller", "ClusterRoleAggregationController"),
 )
 

@@ -1,10 +1,9 @@
 """The admission plugins by name, and which of them are on (upstream: pkg/kubeapiserver/options/plugins.go)."""
 
 import random
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
-from kubette.api.kinds import Kind
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
@@ -32,6 +31,9 @@ from kubette.kube_apiserver.admission.storage_objects import DefaultStorageClass
 from kubette.kube_apiserver.admission.topology_labels import PodTopologyLabels
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.rbac import Rbac
+from kubette.kube_apiserver.catalogue.live import Catalogue
+from kubette.kube_apiserver.extensions.policies.params import ParamAccess
+from kubette.kube_apiserver.extensions.policies.plugins import MutatingAdmissionPolicy, ValidatingAdmissionPolicy
 from kubette.kube_apiserver.extensions.webhooks.admission import Means, MutatingAdmissionWebhook, ValidatingAdmissionWebhook
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
@@ -52,8 +54,6 @@ REMOVED = frozenset({"Initializers"})
 # On by default upstream, and in many command lines. What they are about, an object of these kinds, cannot be made here.
 WITHOUT_KINDS = {
     "ClusterTrustBundleAttest": "ClusterTrustBundles",
-    "MutatingAdmissionPolicy": "MutatingAdmissionPolicies",
-    "ValidatingAdmissionPolicy": "ValidatingAdmissionPolicies",
 }
 
 
@@ -68,7 +68,7 @@ def build(
     registry: Registry,
     *,
     webhooks: WebhookClient,
-    kinds: Callable[[], Iterable[Kind]],
+    catalogue: Catalogue,
     ensure: Ensure,
 ) -> Chain:
     """The chain that the flags ask for. Raises StartupError for an unknown name, and for a configuration that cannot be used."""
@@ -98,7 +98,7 @@ def build(
         "ExtendedResourceToleration": optional.ExtendedResourceToleration,
         "DefaultStorageClass": lambda: DefaultStorageClass(lister),
         "StorageObjectInUseProtection": StorageObjectInUseProtection,
-        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(authorizer, kinds),
+        "OwnerReferencesPermissionEnforcement": lambda: OwnerReferencesPermissionEnforcement(authorizer, lambda: catalogue.current.table.kinds),
         "PersistentVolumeClaimResize": lambda: PersistentVolumeClaimResize(lister),
         "RuntimeClass": lambda: RuntimeClass(lister),
         "CertificateApproval": lambda: CertificateApproval(authorizer),
@@ -107,7 +107,9 @@ def build(
         "DefaultIngressClass": lambda: DefaultIngressClass(lister),
         "PodTopologyLabels": lambda: PodTopologyLabels(lister),
         "DenyServiceExternalIPs": optional.DenyServiceExternalIPs,
+        "MutatingAdmissionPolicy": lambda: MutatingAdmissionPolicy(catalogue, lister, authorizer, registry),
         "MutatingAdmissionWebhook": lambda: MutatingAdmissionWebhook(means, documents.get("MutatingAdmissionWebhook")),
+        "ValidatingAdmissionPolicy": lambda: ValidatingAdmissionPolicy(catalogue, lister, authorizer, registry),
         "ValidatingAdmissionWebhook": lambda: ValidatingAdmissionWebhook(means, documents.get("ValidatingAdmissionWebhook")),
         "ResourceQuota": lambda: ResourceQuota(lister, writer, documents.get("ResourceQuota")),
         "AlwaysDeny": optional.AlwaysDeny,
@@ -115,7 +117,7 @@ def build(
     off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
-    chain = [make() for name, make in known.items() if name not in off]
+    chain = [ParamAccess(catalogue, lister, authorizer), *(make() for name, make in known.items() if name not in off)]
     # Not an option upstream either: where RBAC decides, nobody may grant more than he has. Before the quota, which takes what it allows.
     return Chain([EscalationCheck(rbac, authorizer), *chain] if rbac is not None else chain)
 

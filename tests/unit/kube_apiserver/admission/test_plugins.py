@@ -327,16 +327,17 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
     options = config.flag_set().parse(argv)
     unused: Any = None
     return plugins.build(
-        Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry(), webhooks=unused, kinds=unused, ensure=unused
+        Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry(), webhooks=unused, catalogue=unused, ensure=unused
     )
 
 
 def test_flags_and_releases_say_which_plugins_are_on() -> None:
     assert [plugin.name for plugin in build().plugins] == [
+        "ParamAccess",
         *("NamespaceLifecycle", "LimitRanger", "ServiceAccount", "TaintNodesByCondition", "PodSecurity", "Priority", "DefaultTolerationSeconds"),
         *("DefaultStorageClass", "StorageObjectInUseProtection", "PersistentVolumeClaimResize", "RuntimeClass", "CertificateApproval"),
         *("CertificateSigning", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels"),
-        *("MutatingAdmissionWebhook", "ValidatingAdmissionWebhook", "ResourceQuota"),
+        *("MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook", "ResourceQuota"),
     ]
     changed = {plugin.name for plugin in build("--enable-admission-plugins=NodeRestriction", "--disable-admission-plugins=PodSecurity").plugins}
     assert "NodeRestriction" in changed
