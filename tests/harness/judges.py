@@ -25,6 +25,10 @@ PACKAGES = {
     "setpriv": "util-linux",
     "systemd-analyze": "systemd",
     "useradd": "passwd",
+    "docker-registry": "docker-registry",
+    "skopeo": "skopeo",
+    "umoci": "umoci",
+    "newuidmap": "uidmap",
     "zsh": "zsh",
     "fish": "fish",
 }

@@ -29,7 +29,7 @@ class Field(NamedTuple):
 _NO_NUMA = "pods share the host's processors and memory nodes"
 _NO_GROUPS = "control groups are the container runtime's"
 _NO_SWAP = "swap is the host's business"
-_NO_CREDENTIALS = "images come from the catalogue, which asks for none"
+_NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
 _ASKED = "it is computed when somebody asks"
 _PROFILE = "there is no Go runtime to profile"
 _CLIENT = "the client of the API is not limited"

@@ -244,6 +244,10 @@ class CriClient:
         request = api_pb2.PullImageRequest(image=spec, auth=auth, sandbox_config=sandbox)
         return str((await self._call(self._images.PullImage, request, PULL_TIMEOUT_S)).image_ref)
 
+    async def image_usage(self) -> api_pb2.FilesystemUsage:
+        answer = await self._call(self._images.ImageFsInfo, api_pb2.ImageFsInfoRequest())
+        return next(iter(answer.image_filesystems), api_pb2.FilesystemUsage())
+
     async def remove_image(self, reference: str) -> None:
         await self._call(self._images.RemoveImage, api_pb2.RemoveImageRequest(image=api_pb2.ImageSpec(image=reference)))
 

@@ -114,9 +114,12 @@ class Statistics:
                     "txErrors": interface.tx_errors.value,
                     "interfaces": [],
                 }
-        return {"node": self._node(), "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"]))}
+        return {
+            "node": self._node(await self._cri.image_usage()),
+            "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"])),
+        }
 
-    def _node(self) -> Object:
+    def _node(self, images: api_pb2.FilesystemUsage) -> Object:
         now = self._clock.wall()
         stamp = timestamps.format_time(now)
         used_s, boot = _node_cpu()
@@ -136,7 +139,7 @@ class Statistics:
             "cpu": {"time": stamp, "usageNanoCores": self._rate("node", now, used_s), "usageCoreNanoSeconds": int(used_s * 1e9)},
             "memory": {"time": stamp, "availableBytes": memory["available"], "usageBytes": memory["usage"], "workingSetBytes": memory["workingSet"]},
             "fs": fs,
-            "runtime": {"imageFs": fs},
+            "runtime": {"imageFs": {**fs, "usedBytes": images.used_bytes.value, "inodesUsed": images.inodes_used.value}},
         }
 
     async def resource_metrics(self) -> str:

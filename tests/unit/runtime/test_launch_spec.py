@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kubette.cri import api_pb2
-from kubette.runtime import capabilities, image_catalogue, launch_spec
+from kubette.runtime import accounts, capabilities, image_catalogue, launch_spec
 from kubette.runtime.errors import CriError
 
 IMAGE = image_catalogue.Image("x", entrypoint=("/entry",), command=("default",), env=(("PATH", "/bin"), ("A", "image")), user="101")
@@ -73,3 +73,27 @@ def test_capabilities_add_drop_and_all() -> None:
     assert capabilities.mask(["CHOWN", "KILL"]) == 0b100001
     with pytest.raises(capabilities.UnknownCapability, match='unknown capability "CAP_FLY"'):
         capabilities.effective(["FLY"], [])
+
+
+TABLES = accounts.Tables("broken\napp:x:7:8::/srv:/bin/sh\n", "staff:x:50:other,app\nwheel:x:10:\n")
+
+
+@pytest.mark.parametrize(
+    ("of_image", "context", "who"),
+    [
+        ("app", {}, ("7", [8, 50], "/srv")),
+        ("app:wheel", {"run_as_username": "app"}, ("7", [10, 50], "/srv")),
+        ("app:wheel", {"run_as_user": {"value": 9}}, ("9", [0], "/")),
+        ("", {"run_as_user": {"value": 7}, "run_as_group": {"value": 3}, "supplemental_groups": [4]}, ("7", [3, 50, 4], "/srv")),
+        ("app", {"supplemental_groups_policy": api_pb2.Strict}, ("7", [8], "/srv")),
+    ],
+)
+def test_user_and_groups_are_looked_up_in_the_image(of_image: str, context: dict[str, object], who: object) -> None:
+    made = launch_spec.process(api_pb2.ContainerConfig(linux={"security_context": context}), image_catalogue.Image("x", user=of_image), TABLES)
+    assert (made["user"], made["groups"], made["home"]) == who
+
+
+@pytest.mark.parametrize(("of_image", "why"), [("nosuch", "unable to find user nosuch"), ("app:nosuch", "unable to find group nosuch")])
+def test_a_name_that_the_image_does_not_know_is_refused(of_image: str, why: str) -> None:
+    with pytest.raises(CriError, match=why):
+        launch_spec.process(api_pb2.ContainerConfig(), image_catalogue.Image("x", user=of_image), TABLES)

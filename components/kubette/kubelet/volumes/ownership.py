@@ -1,25 +1,18 @@
 """Giving a volume's files to the pod's fsGroup (volume/volume_linux.go)."""
 
-import errno
 import os
 import stat
 from pathlib import Path
 
+from kubette.stdx import id_maps
+
 _READ_WRITE, _EXECUTE = 0o660, 0o110
 
 
-def give_to_group(path: Path, group: int | None) -> bool:
-    """Change the group; `None` leaves it. On a machine whose user namespace maps no such group nothing is changed: no process there
-    can be in that group either, and the one user there is reads every file. Answers whether the file is the group's."""
-    if group is None:
-        return False
-    try:
-        os.lchown(path, -1, group)
-    except OSError as error:
-        if error.errno != errno.EINVAL:
-            raise
-        return False
-    return True
+def give_to_group(path: Path, group: int | None) -> None:
+    """Change the group; `None` leaves it. Where the machine has no such group it is the one that the runtime gives the pod's processes instead."""
+    if group is not None:
+        os.lchown(path, -1, id_maps.nearest(group, "gid_map"))
 
 
 def give_tree(root: Path, group: int, policy: str) -> None:
@@ -35,13 +28,14 @@ def give_tree(root: Path, group: int, policy: str) -> None:
 
 def is_right(root: os.stat_result, group: int) -> bool:
     wanted = _READ_WRITE | _EXECUTE | stat.S_ISGID
-    return root.st_gid == group and root.st_mode & wanted == wanted
+    return root.st_gid == id_maps.nearest(group, "gid_map") and root.st_mode & wanted == wanted
 
 
 def _give(path: Path, group: int) -> None:
     try:
         mode = path.lstat().st_mode
-        if not give_to_group(path, group) or stat.S_ISLNK(mode):
+        give_to_group(path, group)
+        if stat.S_ISLNK(mode):
             return
         path.chmod(stat.S_IMODE(mode) | _READ_WRITE | (_EXECUTE | stat.S_ISGID if stat.S_ISDIR(mode) else 0))
     except FileNotFoundError:

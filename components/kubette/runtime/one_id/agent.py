@@ -100,7 +100,10 @@ class _Agent:
         elif not of_user:
             wish.gid = call.argument
             call.answer()
-        elif threads > 1 or not call.argument:
+        elif not call.argument:
+            del self._wishes[key]  # busybox confirms who it is at each start
+            call.answer()
+        elif threads > 1:
             wish.uid = call.argument  # only a single thread can be moved: gosu is one when it has executed its command
             call.answer()
         else:
