@@ -1,0 +1,296 @@
+"""The registry client against Debian's docker-registry, and the reader of archives against what skopeo writes; in a network that has only a loopback."""
+
+import contextlib
+import gzip
+import json
+import os
+import random
+import select
+import socket
+import subprocess
+import threading
+from collections.abc import Iterator
+from concurrent import futures
+from pathlib import Path
+
+import pytest
+
+from harness import isolation, pki, registries
+from harness.cluster import KUBETTE
+from harness.oci_images import Layout, digest, file, layer, skopeo
+from harness.registries import Request
+from kubette.component_base import version
+from kubette.machines import layout, spec
+from kubette.oci import archive, errors, index, layers, pull, reference, store, transport
+from kubette.oci.credentials import Credentials
+
+pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.needs("docker-registry", "skopeo")]
+
+PLAIN, PRIVATE, TOKENS = "127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"
+BIG, SMALL = layer(file("big", random.Random(0).randbytes(1 << 20))), layer(file("says", "hello"))
+BIG_BLOB, SMALL_BLOB = (digest(gzip.compress(one, 0, mtime=0)) for one in (BIG, SMALL))
+ME = Credentials(registries.USER, registries.PASSWORD)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("registries")
+
+
+@pytest.fixture(scope="module")
+def authority(folder: Path) -> pki.Authority:
+    return pki.Authority(folder, "own")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def app(folder: Path, authority: pki.Authority) -> Iterator[str]:
+    """skopeo's name of the image that the registries have as library/app and me/app."""
+    images = Layout(folder / "layout")
+    tls = registries.with_tls(authority.issue("registry", addresses=["127.0.0.1"], names=["registry.test"]))
+    with (
+        isolation.sealed(),
+        registries.with_tokens(authority) as tokens,
+        registries.registry(folder, PLAIN),
+        registries.registry(folder, PRIVATE, tls, registries.with_password(folder)),
+        registries.registry(folder, TOKENS, tls, tokens),
+    ):
+        made, foreign = images.add("app", [BIG, SMALL]), images.add("foreign", [layer(file("says", "foreign"))], "s390x")
+        for name, source in {
+            "library/app": made,
+            "me/app": made,
+            "foreign:alone": foreign,
+            "foreign:index": images.add_index("i", "foreign"),
+        }.items():
+            registries.push(source, f"{PLAIN}/{name}", "--all", "--preserve-digests")
+        images.add_index("both", "foreign", "app")
+        yield made
+
+
+class Home:
+    """A user's settings and store."""
+
+    def __init__(self, path: Path) -> None:
+        self.path, self.store = path, store.Store(path / "store")
+
+    def write(self, name: str, text: str) -> None:
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_text(text)
+        (self.path / name).chmod(0o755)
+
+    def says(self, image: index.Image) -> str:
+        return layers.Stack([str(index.layer_path(self.store.root, name)) for name in image.layers]).text("/says")
+
+    def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False) -> str:
+        """Where it came from."""
+        image = reference.parse(name)
+        outcome = pull.pull(self.store, image, pull.repositories(image, transport.Transport(offline), [], given), "machine")
+        assert self.says(self.store.find(outcome.image_id)) == "hello"
+        return outcome.source
+
+    def refused(self, name: str, given: Credentials = Credentials(), offline: bool = False) -> str:
+        with pytest.raises(errors.ImageError) as raised:
+            self.pull(name, given, offline)
+        return str(raised.value)
+
+
+@pytest.fixture
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Home:
+    for name in [name for name in os.environ if name.lower().endswith("_proxy") or name in ("DOCKER_CONFIG", "XDG_CONFIG_HOME")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    return Home(tmp_path)
+
+
+@pytest.mark.parametrize("form", ["oci", "v2s2"])
+def test_of_an_index_this_platform_is_taken(home: Home, app: str, form: str) -> None:
+    registries.push(app.replace(":app", ":both"), f"{PLAIN}/both:{form}", "--all", f"--format={form}")
+    named = digest(skopeo("inspect", "--raw", "--tls-verify=false", f"docker://{PLAIN}/both:{form}").encode())
+    assert home.pull(f"{PLAIN}/both@{named}") == home.pull(f"{PLAIN}/both:{form}") == PLAIN
+    assert set(index.read(home.store.root).names) == {f"{PLAIN}/both@{named}", f"{PLAIN}/both:{form}"}
+
+
+@pytest.mark.parametrize(
+    ("name", "why"),
+    [
+        (f"{PLAIN}/me/app:2", f'failed to resolve reference "{PLAIN}/me/app:2": {PLAIN}/me/app:2: not found (manifest unknown)'),
+        (f"{PLAIN}/foreign:index", "no match for platform in manifest: not found (the image is for linux/s390x, this machine is"),
+        (f"{PLAIN}/foreign:alone", "the image is for linux/s390x"),
+        (f"{PRIVATE}/me/app", "no basic auth credentials"),
+        (f"{TOKENS}/me/app", "pull access denied, repository does not exist or may require authorization"),
+        ("127.0.0.1:9/app", "dial tcp 127.0.0.1:9: connect: connection refused"),
+        ("192.0.2.1/app", "dial tcp 192.0.2.1:443: connect: network is unreachable"),
+        ("registry.test/app", 'Head "https://registry.test/v2/app/manifests/latest": dial tcp: lookup registry.test: '),
+    ],
+)
+def test_a_failure_names_its_cause(home: Home, name: str, why: str) -> None:
+    assert why in home.refused(name)
+
+
+@pytest.mark.parametrize("address", [PRIVATE, TOKENS])
+def test_the_right_password_opens_and_a_wrong_one_does_not_even_when_the_store_has_the_image(home: Home, address: str) -> None:
+    assert home.pull(f"{address}/me/app", ME) == address
+    assert "401 Unauthorized" in home.refused(f"{address}/me/app", Credentials("me", "wrong"))
+
+
+@pytest.mark.parametrize(
+    ("config", "username", "secret"),
+    [
+        ({"credsStore": "test"}, ME.username, ME.password),
+        ({"credsStore": "other", "credHelpers": {TOKENS: "test"}}, "<token>", registries.REFRESH_TOKEN),
+    ],
+)
+def test_a_credential_helper_is_asked(home: Home, config: object, username: str, secret: str) -> None:
+    home.write(".docker/config.json", json.dumps(config))
+    answer = json.dumps({"Username": username, "Secret": secret})
+    home.write("docker-credential-test", f"#!/bin/sh\n[ \"$1 $(cat)\" = 'get {TOKENS}' ] && echo '{answer}'")
+    assert home.pull(f"{TOKENS}/me/app") == TOKENS
+
+
+@pytest.mark.parametrize(
+    ("config", "why"),
+    [
+        ('{"credsStore": "gone"}', "docker-credential-gone: no such file"),
+        ("{", "cannot read"),
+        (json.dumps({"auths": {TOKENS: {"username": "old"}}}), "oauth token"),
+    ],
+)
+def test_a_broken_login_is_named_and_does_not_keep_public_images_away(home: Home, config: str, why: str) -> None:
+    home.write(".docker/config.json", config)
+    assert why in home.refused(f"{TOKENS}/me/app")
+    assert home.pull(f"{TOKENS}/library/app") == TOKENS
+
+
+def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(home: Home, folder: Path, authority: pki.Authority) -> None:
+    issued, name = authority.issue("mutual", addresses=["127.0.0.1"]), ".config/containerd/certs.d/registry.test/hosts.toml"
+    with registries.registry(folder, tls={**registries.with_tls(issued), "clientcas": [authority.cert]}) as mirror:
+        hosts = f'server = "http://127.0.0.1:9"\n[host."http://127.0.0.1:10"]\n[host."{mirror}"]\n'
+        for text, why in {
+            hosts: "x509: certificate signed by unknown authority",
+            f'{hosts}ca = "nosuch"': "nosuch: no such file or directory",
+            f'server = "{PLAIN}"': "server gave HTTP response to HTTPS client",
+            "host = 1": "failed to decode",
+        }.items():
+            home.write(name, text)
+            assert why in home.refused("registry.test/me/app")
+        home.write(name, f'{hosts}ca = "{authority.cert}"\nclient = [["{issued.cert}", "{issued.key}"]]')
+        assert home.pull("registry.test/me/app") == mirror
+    assert home.pull("registry.test/me/app") == "the image store, because registry.test cannot be reached"
+
+
+def test_a_proxy_of_the_environment_is_used_but_not_offline(home: Home, authority: pki.Authority, monkeypatch: pytest.MonkeyPatch) -> None:
+    def tunnel(request: Request) -> None:
+        if (request.path, request.headers["Proxy-Authorization"]) != ("registry.test:443", f"Basic {registries.AUTH}"):
+            return request.reply(407)
+        with socket.create_connection(("127.0.0.1", 5003)) as server, contextlib.suppress(ConnectionError):
+            request.reply(200)
+            other = {server: request.connection, request.connection: server}
+            while data := (ready := select.select(list(other), [], [])[0][0]).recv(1 << 16):
+                other[ready].sendall(data)
+
+    home.write(".config/containerd/certs.d/registry.test/ca.crt", Path(authority.cert).read_text())
+    with registries.serving(tunnel) as proxy:
+        monkeypatch.setenv("HTTPS_PROXY", proxy)
+        assert "proxyconnect tcp: 407" in home.refused("registry.test/library/app")
+        monkeypatch.setenv("HTTPS_PROXY", f"http://me:se%3Asame@{proxy}")
+        assert "the cluster is offline" in home.refused("registry.test/library/app", offline=True)
+        assert home.pull("registry.test/library/app") == "registry.test"
+        monkeypatch.setenv("NO_PROXY", ".test")
+        assert "lookup registry.test" in home.refused("registry.test/library/other")
+
+
+def test_layers_come_side_by_side_once_for_all_and_from_a_server_that_gets_no_password(home: Home) -> None:
+    both, seen = threading.Barrier(2), []
+
+    def storage(request: Request) -> None:
+        seen.append(request.headers["Authorization"])
+        both.wait(60)
+        request.reply(*request.ask(PLAIN))
+
+    def front(request: Request) -> None:
+        if not request.headers["Authorization"]:
+            request.reply(401, headers={"WWW-Authenticate": "Basic"})
+        elif request.path.endswith((BIG_BLOB, SMALL_BLOB)):
+            request.reply(307, headers={"Location": f"http://{elsewhere}{request.path}"})
+        else:
+            request.reply(*request.ask(PLAIN))
+
+    with registries.serving(storage) as elsewhere, registries.serving(front) as address, futures.ThreadPoolExecutor() as pool:
+        assert list(pool.map(lambda name: home.pull(f"{address}/{name}/app", ME), ["me", "library", "me"])) == [address] * 3
+    assert seen == [None, None]
+
+
+@pytest.mark.parametrize("knows_ranges", [True, False])
+def test_a_broken_download_goes_on_where_it_was_also_in_the_next_pull(home: Home, knows_ranges: bool) -> None:
+    ranges = []
+
+    def front(request: Request) -> None:
+        if not request.path.endswith(BIG_BLOB):
+            return request.reply(*request.ask(PLAIN))
+        ranges.append(request.headers["Range"])
+        if not knows_ranges:
+            del request.headers["Range"]
+        status, body, headers = request.ask(PLAIN)
+        request.reply(*{1: (status, body[:300_000], headers), 2: (403,)}.get(len(ranges), (status, body, headers)))
+
+    with registries.serving(front) as address:
+        assert "failed to copy" in home.refused(f"{address}/me/app")
+        home.pull(f"{address}/me/app")
+    assert ranges == [None, "bytes=300000-", "bytes=300000-"]
+    assert sum(left.stat().st_size for left in home.store.root.glob("incoming/*")) == 0
+
+
+@pytest.mark.parametrize("damaged", [BIG_BLOB, "blobs/", "manifests/"])
+def test_what_has_not_its_digest_is_not_kept(home: Home, damaged: str) -> None:
+    def front(request: Request) -> None:
+        status, body, headers = request.ask(PLAIN)
+        request.reply(status, body[:5] + b"!" + body[6:] if damaged in request.path else body, headers)  # of a layer: gzip's time stamp
+
+    with registries.serving(front) as address:
+        assert "unexpected commit digest" in home.refused(f"{address}/me/app")
+    assert list(home.store.root.rglob("big")) == []
+    assert home.pull(f"{PLAIN}/me/app") == PLAIN
+
+
+def test_too_many_requests_are_waited_for_within_reason(home: Home) -> None:
+    script = [(429, b"", {"Retry-After": "21600"}), (503,), (429, b"", {"Retry-After": "1"})]
+    with registries.serving(lambda request: request.reply(*(script.pop(0) if script else request.ask(PLAIN)))) as address:
+        assert home.refused(f"{address}/me/app").endswith("429 Too Many Requests (the registry asks to wait 21600s)")
+        assert home.pull(f"{address}/me/app") == f"{address}, after waiting 1s for its 429 Too Many Requests"
+
+
+@pytest.mark.parametrize("body", [b"<html>", b"[]", b'{"schemaVersion": 1}', b'{"manifests": [1]}', b'{"config": {"digest": "sha256:../../a"}}'])
+def test_what_is_no_manifest_is_refused_in_words(home: Home, body: bytes) -> None:
+    with registries.serving(lambda request: request.reply(200, body)) as address:
+        assert home.refused(f"{address}/app").startswith(("failed to unmarshal", "media type", "invalid checksum digest format"))
+
+
+@pytest.mark.parametrize(
+    ("form", "flags"),
+    [("docker-archive", ()), ("oci-archive", ()), ("oci", ("--dest-compress-format=zstd",))],
+)
+def test_what_skopeo_writes_is_read(home: Home, app: str, form: str, flags: tuple[str, ...]) -> None:
+    skopeo("copy", *flags, app, f"{form}:{home.path}/saved:me/app:1")
+    with home.store.adding(), archive.opened(home.path / "saved", home.path) as (image,):
+        assert [str(name) for name in image.names] == ["docker.io/me/app:1"]
+        assert home.says(home.store.unpack(image.configuration, image.sources)) == "hello"
+
+
+@pytest.mark.needs("unshare")
+def test_load_reads_a_pipe_and_says_what_is_wrong(home: Home, app: str) -> None:
+    (home.path / "kubette").mkdir()
+    layout.Layout(home.path / "kubette").save(spec.plan("kubette", 1, 0, version.DEFAULT_VERSION))
+    skopeo("copy", app, f"oci-archive:{home.path}/a.tar")
+    script = """$0 load a.tar; $0 load nosuch; head -c 99999 a.tar | $0 load -; gzip <a.tar | $0 load -t app:1 -
+        mount -t tmpfs -o size=500k none .images; $0 load -t app:1 a.tar; find .images -name big"""
+    environment = {**os.environ, "KUBETTE_HOME": str(home.path)}
+    said = subprocess.check_output(
+        ["unshare", "--mount", "sh", "-c", script, KUBETTE], cwd=home.path, env=environment, stderr=subprocess.STDOUT, text=True
+    )
+    assert said.splitlines() == [
+        "error: cannot load a.tar: the image has no name in it; give it one with --tag NAME:TAG",
+        "error: cannot load nosuch: no such file or directory",
+        "error: cannot load -: not a whole tar archive: unexpected end of data",
+        "Loaded image: docker.io/library/app:1",
+        f"error: cannot load a.tar: failed to extract layer {digest(BIG)}: write big: no space left on device",
+    ]
