@@ -50,6 +50,10 @@ class Manager(NamedTuple):
     api_version: str
     subresource: str = ""
 
+    def is_same_applier(self, other: "Manager") -> bool:
+        """One who applies stays the same in every version."""
+        return other._replace(api_version=self.api_version) == self
+
     def __str__(self) -> str:
         """As conflicts name it."""
         text = json.dumps(self.name)
@@ -166,6 +170,9 @@ def track_update(
         managed = decode(given if given is not None else recorded)
     except (ValueError, AttributeError, TypeError):
         managed = decode(recorded)
+    if old is not None and not managed:
+        _set_managed(new, {})  # an object that has none is not tracked before somebody applies
+        return
     new_seen = _without_managed_fields(new)
     old_seen = _without_managed_fields(old) if old is not None else _empty_object(new_seen, schema)
     comparison = typed.compare(old_seen, new_seen, schema)
@@ -184,7 +191,7 @@ def track_update(
     _set_managed(new, _cap(managed))
 
 
-def _take(managed: Managed, taker: Manager, changed: Trie, removed: Trie) -> Managed:
+def _take(managed: Managed, taker: Manager | None, changed: Trie, removed: Trie) -> Managed:
     """Others lose what somebody changed, everybody what is gone."""
     out: Managed = {}
     for manager, entry in managed.items():
@@ -194,6 +201,17 @@ def _take(managed: Managed, taker: Manager, changed: Trie, removed: Trie) -> Man
         if fields:
             out[manager] = replace(entry, fields=fields)
     return out
+
+
+def take_in_version(obj: Object, api_version: str, change: typed.Comparison, force: bool, reset_fields: tuple[tuple[str, ...], ...]) -> None:
+    """The managers of one version lose the fields of a change that is told in that version. Without `force` it raises the 409 instead."""
+    managed = decode(obj["metadata"].get("managedFields"))
+    ignored = field_set.of_paths(*reset_fields)
+    changed = field_set.recursive_difference(field_set.union(change.added, change.modified), ignored)
+    theirs = {manager: managed.pop(manager) for manager in list(managed) if manager.api_version == api_version}
+    if not force and (found := {manager: both for manager, entry in theirs.items() if (both := field_set.intersection(entry.fields, changed))}):
+        raise _conflict_error(found)
+    _set_managed(obj, managed | _take(theirs, None, changed, change.removed))
 
 
 def _cap(managed: Managed) -> Managed:
@@ -240,10 +258,12 @@ def apply(
     schema: Schema,
     subresource: str = "",
     reset_fields: tuple[tuple[str, ...], ...] = (),
+    renamed: dict[Manager, Trie] | None = None,
 ) -> Object:
     """The live object (None: it does not exist) with the configuration, which `check` has let pass, applied. Raises ApiError: 409 on conflicts.
 
     `reset_fields` are paths this endpoint ignores (`("status",)`). The result shares unchanged parts with `live`.
+    `renamed` are the fields of managers of other versions as this version calls them, where that differs.
     """
     identity = Manager(manager, APPLY, api_version, subresource)
     live_seen = _without_managed_fields(live) if live is not None else {}
@@ -251,6 +271,16 @@ def apply(
         managed = decode(((live or {}).get("metadata") or {}).get("managedFields"))
     except (ValueError, AttributeError, TypeError):
         managed = {}
+    kept: Trie = {}
+    for other in list(managed):
+        here = (renamed or {}).get(other, {})
+        if identity.is_same_applier(other):
+            entry = managed.pop(other)
+            managed[identity] = replace(entry, fields=field_set.union(entry.fields, here))
+        else:
+            kept = field_set.union(kept, here)
+    if kept and identity in managed:  # what others hold under another name is not this one's to remove
+        managed[identity] = replace(managed[identity], fields=field_set.difference(managed[identity].fields, kept))
     if live is not None and not managed:
         # Fields set before anybody applied are nobody's in particular: a manager of that name holds them, so that conflicts are seen.
         compared = typed.compare(_empty_object(live_seen, schema), live_seen, schema)

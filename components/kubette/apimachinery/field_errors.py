@@ -8,6 +8,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.apimachinery import go_values
+
 # The Type column is what a reader sees, the reason what a program sees (metav1.CauseType).
 _REASONS = {
     "Not found": "FieldValueNotFound",
@@ -40,8 +42,8 @@ def show(value: Any) -> str:
     """A value as upstream prints it inside an error: strings quoted, the rest as JSON."""
     if isinstance(value, Struct):
         return value.text()
-    if isinstance(value, float) and value.is_integer():
-        value = int(value)
+    if isinstance(value, float):
+        return str(int(value)) if value.is_integer() and abs(value) < 2**63 else go_values.text(value)
     return json.dumps(_ordered(value), ensure_ascii=False, separators=(",", ":"))
 
 
@@ -105,11 +107,11 @@ def not_supported(field: str, value: Any, supported: Iterable[str]) -> FieldErro
 
 
 def too_long(field: str, limit_bytes: int) -> FieldError:
-    return FieldError("Too long", field, None, f"may not be more than {limit_bytes} bytes")
+    return FieldError("Too long", field, None, f"may not be more than {limit_bytes} {'byte' if limit_bytes == 1 else 'bytes'}")
 
 
 def too_many(field: str, actual: int, limit: int) -> FieldError:
-    return FieldError("Too many", field, actual, f"must have at most {limit} items")
+    return FieldError("Too many", field, actual, f"must have at most {limit} {'item' if limit == 1 else 'items'}")
 
 
 def child(path: str, name: str | int) -> str:

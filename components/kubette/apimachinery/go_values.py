@@ -1,5 +1,6 @@
 """Pure: JSON values as Go's programs name and print them in their error messages."""
 
+import decimal
 import json
 from typing import Any
 
@@ -33,6 +34,10 @@ def text(value: Any) -> str:
             return "<nil>"
         case bool():
             return "true" if value else "false"
+        case float():
+            exact = decimal.Decimal(repr(value)).normalize()
+            power = exact.adjusted()
+            return f"{exact:f}" if -4 <= power < 6 else f"{exact.scaleb(-power):f}e{power:+03d}"
         case dict():
             return "map[" + " ".join(f"{name}:{text(value[name])}" for name in sorted(value)) + "]"
         case list():

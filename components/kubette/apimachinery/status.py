@@ -44,6 +44,11 @@ class ApiError(Exception):
         return status
 
 
+class _Undetailed(ApiError):
+    def to_status(self) -> dict[str, Any]:
+        return {name: value for name, value in super().to_status().items() if name != "details"}
+
+
 def from_status(status: dict[str, Any], http_code: int = 0) -> ApiError:
     """The exception a `Status` object stands for."""
     code = int(status.get("code") or http_code or 500)
@@ -150,7 +155,7 @@ def not_acceptable(accepted: Sequence[str]) -> ApiError:
 
 def unsupported_media_type(accepted: Sequence[str]) -> ApiError:
     message = f"the body of the request was in an unknown format - accepted media types include: {', '.join(accepted)}"
-    return ApiError(415, "UnsupportedMediaType", message)
+    return _Undetailed(415, "UnsupportedMediaType", message)
 
 
 def request_entity_too_large(why: str) -> ApiError:

@@ -61,7 +61,7 @@ class NonResources:
         """A resource that is not ours: another server's, or nobody's."""
         if self._core.resources.remote(info.group, info.version) is not None:
             return await self._delegate.forward(request, info.group, info.version, user)
-        if not self._core.resources.serves(info.group, info.version):
+        if not self._core.resources.is_built_in(info.group, info.version):
             return answer.text(NO_PAGE, 404)
         raise status.path_not_found()
 
@@ -78,6 +78,9 @@ class NonResources:
     def _discover(self, request: web.BaseRequest, path: str) -> Answer:
         found = self._core.resources.discovery.document(path, request.headers.get("Accept", ""))
         if found is None:
+            _, root, *rest = path.split("/")
+            if root == "apis" and not any(kind.group in rest[:1] and not kind.is_custom for kind in self._core.resources.table.kinds):
+                return answer.text(NO_PAGE, 404)
             raise status.path_not_found()
         headers = {"Vary": "Accept"}
         if found.etag:

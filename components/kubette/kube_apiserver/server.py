@@ -184,7 +184,7 @@ class Server:
         if not info.is_resource:
             return await self._others.answer(request, info, user)
         resource = core.resources.find(info.group, info.version, info.resource)
-        if resource is None:
+        if resource is None or (resource.kind.is_custom and not is_in_scope(info, resource)):
             return await self._others.unknown_resource(request, info, user)
         handler = self._handler(info, resource)
         if resource.deprecation:
@@ -211,7 +211,7 @@ class Server:
             found = self._subresources.get((kind.resource, info.subresource, info.verb)) or self._subresources.get(("", info.subresource, info.verb))
             row = kind.subresource(info.subresource)
             if row is None or row.since > resource.minor:
-                raise status.path_not_found()
+                raise status.not_found(kind.group_resource, info.name) if kind.is_custom else status.path_not_found()
             if found is None or info.verb not in row.verbs:
                 raise status.method_not_allowed()
             return found
@@ -236,6 +236,11 @@ def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> A
     return AuthzAttributes(
         user, info.verb, info.group, info.version, info.resource, info.subresource, info.namespace, name, info.path, info.is_resource
     )
+
+
+def is_in_scope(info: RequestInfo, resource: Definition) -> bool:
+    """Across namespaces, objects can only be listed and watched."""
+    return (bool(info.namespace) or info.verb in ("list", "watch")) if resource.kind.namespaced else not info.namespace
 
 
 def is_long_running(info: RequestInfo) -> bool:

@@ -19,6 +19,12 @@ Object = dict[str, Any]
 class Codec(Protocol):
     """Between one version of a custom resource and a store whose objects are of any version. A webhook may be asked: all raise ApiError."""
 
+    has_webhook: bool
+
+    def conform_applied(self, obj: Object) -> None:
+        """Raises DecodeError."""
+        ...
+
     async def read(self, records: Sequence[Record]) -> list[Record]: ...
 
     async def convert(self, obj: Object, api_version: str) -> Object: ...

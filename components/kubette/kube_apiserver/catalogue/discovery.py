@@ -116,7 +116,9 @@ class Discovery:
             if bool(group) != (path == "/apis"):
                 continue
             versions = [self._aggregated_version(group, version) for version in names]
-            metadata: Object = {"name": group, "creationTimestamp": None} if group else {"creationTimestamp": None}
+            metadata: Object = {"name": group} if group else {}
+            if self._kinds.minor < 34:
+                metadata["creationTimestamp"] = None
             items.append({"metadata": metadata, "versions": versions})
         return {"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items}
 

@@ -6,6 +6,7 @@ at a time, from the definitions file: keeping that in memory would cost more tha
 
 import gzip
 import hashlib
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -26,7 +27,7 @@ V3_SCHEMAS = "#/components/schemas/"
 V2_SCHEMAS = "#/definitions/"
 
 # Part of the hash in the index: to be raised when the way documents are made changes.
-_FORMAT = "2"
+_FORMAT = "3"
 
 _CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
 
@@ -38,10 +39,10 @@ _DELETE_OPTIONS = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
 _WATCH_EVENT = "io.k8s.apimachinery.pkg.apis.meta.v1.WatchEvent"
 
 _PATCH_TYPES = (
-    "application/apply-patch+yaml",
     "application/json-patch+json",
     "application/merge-patch+json",
     "application/strategic-merge-patch+json",
+    "application/apply-patch+yaml",
 )
 _MEDIA_TYPES = ("application/json", "application/yaml")
 
@@ -205,6 +206,8 @@ class OpenAPI:
         for operation in self._operations(kinds):
             entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=v3)})
             entry[operation.method] = (_v3_operation if v3 else _v2_operation)(operation, names, used)
+            if operation.kind.namespaced and not operation.namespaced:  # what all methods of a path take stands with the path
+                entry["parameters"] = sorted(entry["parameters"] + entry["get"].pop("parameters"), key=lambda one: one["name"])
         return paths, custom | {name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))}
 
     def _operations(self, kinds: Sequence[Kind]) -> Iterator[Operation]:
@@ -266,28 +269,52 @@ def _gvk(operation: Operation) -> Object:
     return {"group": kind.group, "version": kind.version, "kind": subresource.kind if subresource is not None and subresource.kind else kind.kind}
 
 
+def _group_word(kind: Kind) -> str:
+    return "".join(part.capitalize() for part in re.split("[.-]", (kind.group or "core").removesuffix(".k8s.io")))
+
+
+def _consumed(operation: Operation) -> list[str]:
+    """kubectl sends a strategic merge patch if it finds one here."""
+    if operation.action == "patch":
+        return [one for one in _PATCH_TYPES if not (operation.kind.is_custom and "strategic" in one)]
+    return list(_MEDIA_TYPES) if operation.kind.is_custom else ["*/*"]
+
+
 def _operation_id(operation: Operation) -> str:
     kind, action = operation.kind, operation.action
-    group = "".join(part.capitalize() for part in (kind.group or "core").removesuffix(".k8s.io").split("."))
-    verb = {"get": "read", "post": "create", "put": "replace", "deletecollection": "deleteCollection"}.get(action, action)
+    verb = {"get": "read", "post": "create", "put": "replace", "deletecollection": "delete"}.get(action, action)
     if action == "connect":
         verb = "connect" + operation.method.capitalize()
-    scope = "Namespaced" if operation.namespaced else ""
+    scope = ("Collection" if action == "deletecollection" else "") + ("Namespaced" if operation.namespaced else "")
     rest = "".join(part.capitalize() for part in operation.subresource.name.split()) if operation.subresource else ""
     everywhere = "ForAllNamespaces" if kind.namespaced and not operation.namespaced else ""
-    return f"{verb}{group}{kind.version.capitalize()}{scope}{kind.kind}{rest}{everywhere}"
+    return f"{verb}{_group_word(kind)}{kind.version.capitalize()}{scope}{kind.kind}{rest}{everywhere}"
 
 
 def _head(operation: Operation) -> Object:
-    tag = (operation.kind.group or "core").removesuffix(".k8s.io").replace(".", "") + "_" + operation.kind.version
-    article = {"get": "read the specified", "list": "list or watch objects of kind", "post": "create a", "put": "replace the specified"}
-    article |= {"patch": "partially update the specified", "delete": "delete a", "deletecollection": "delete collection of", "connect": "connect to"}
-    noun = f"{operation.subresource.name} of the specified {operation.kind.kind}" if operation.subresource else operation.kind.kind
-    return {"tags": [tag], "description": f"{article[operation.action]} {noun}", "operationId": _operation_id(operation)}
+    kind, group = operation.kind, _group_word(operation.kind)
+    tag = f"{group[0].lower()}{group[1:]}_{kind.version}"
+    part = f"{operation.subresource.name} of " if operation.subresource else ""
+    this, one = f"{part}the specified", part + ("an" if kind.kind[0] in "AEIOU" else "a")
+    doing = {
+        "get": f"read {this}",
+        "list": "list objects of kind" if kind.is_custom else "list or watch objects of kind",
+        "post": f"create {one}",
+        "put": f"replace {this}",
+        "patch": f"partially update {this}",
+        "delete": f"delete {one}",
+        "deletecollection": "delete collection of",
+        "connect": f"connect {operation.method.upper()} requests to {part.rstrip()}",
+    }
+    return {"tags": [tag], "description": f"{doing[operation.action]} {kind.kind}", "operationId": _operation_id(operation)}
 
 
 def _query_parameters(operation: Operation) -> tuple[str, ...]:
     match operation.action:
+        case "get" if operation.kind.is_custom:
+            return ("resourceVersion",)
+        case "deletecollection" if operation.kind.is_custom:
+            return _LIST_PARAMETERS
         case "list":
             return _LIST_PARAMETERS
         case "post" | "put":
@@ -324,7 +351,7 @@ def _parameters(operation: Operation, *, v3: bool) -> list[Object]:
 
 def _answer_name(operation: Operation, names: Names) -> str:
     gvk = _gvk(operation)
-    if operation.action == "deletecollection" or (operation.action == "delete" and operation.kind.kind != "Pod"):
+    if operation.action == "deletecollection" or (operation.action == "delete" and operation.kind.group_kind != "Pod"):
         return _STATUS
     return names.get((gvk["group"], gvk["version"], operation.kind.list_kind if operation.action == "list" else gvk["kind"]), "")
 
@@ -336,12 +363,16 @@ def _body_name(operation: Operation, names: Names) -> str:
             return names.get((gvk["group"], gvk["version"], gvk["kind"]), "")
         case "patch":
             return _PATCH
+        case "deletecollection" if operation.kind.is_custom:
+            return ""
         case "delete" | "deletecollection":
             return _DELETE_OPTIONS
     return ""
 
 
 def _codes(operation: Operation) -> tuple[str, ...]:
+    if operation.kind.is_custom and operation.action == "patch":
+        return ("200",)
     return {"post": ("200", "201", "202"), "put": ("200", "201"), "patch": ("200", "201"), "delete": ("200", "202")}.get(operation.action, ("200",))
 
 
@@ -356,8 +387,7 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     body, answer = _body_name(operation, names), _answer_name(operation, names)
     used.update(name for name in (body, answer) if name)
     if body:
-        types = _PATCH_TYPES if operation.action == "patch" else ("*/*",)
-        content = {media_type: {"schema": {"$ref": V3_SCHEMAS + body}} for media_type in types}
+        content = {media_type: {"schema": {"$ref": V3_SCHEMAS + body}} for media_type in _consumed(operation)}
         out["requestBody"] = {"content": content, **({} if operation.action.startswith("delete") else {"required": True})}
     answer_schema: Object = {"$ref": V3_SCHEMAS + answer} if answer else {"type": "string"}
     responses: Object = {}
@@ -366,7 +396,7 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     responses["401"] = {"description": _REASONS["401"]}
     out["responses"] = responses
     out["x-kubernetes-action"] = operation.action
-    out["x-kubernetes-group-version-kind"] = _gvk(operation)
+    out["x-kubernetes-group-version-kind"] = operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
     return out
 
 
@@ -378,7 +408,7 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     if body:
         required = not operation.action.startswith("delete")
         parameters.insert(0, {"name": "body", "in": "body", "required": required, "schema": {"$ref": V2_SCHEMAS + body}})
-    out["consumes"] = list(_PATCH_TYPES) if operation.action == "patch" else ["*/*"]
+    out["consumes"] = _consumed(operation)
     out["produces"] = list(_MEDIA_TYPES)
     out["schemes"] = ["https"]
     if parameters:
@@ -388,7 +418,7 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
         "401": {"description": _REASONS["401"]}
     }
     out["x-kubernetes-action"] = operation.action
-    out["x-kubernetes-group-version-kind"] = _gvk(operation)
+    out["x-kubernetes-group-version-kind"] = operation.kind.gvk._asdict() if operation.kind.is_custom else _gvk(operation)
     return out
 
 

@@ -21,7 +21,7 @@ class Snapshot:
         published = {one.kind.gvk: one.published for one in definitions if one.published is not None}
         self.openapi = OpenAPI(self.table, f"v1.{minor}", published, remote)
         self._definitions = {(one.kind.group, one.kind.version, one.kind.resource): one for one in definitions}
-        self._group_versions = {key[:2] for key in self._definitions}
+        self._built_in = {key[:2] for key, one in self._definitions.items() if not one.kind.is_custom}
         self._remote = {(one.group, one.version): one for one in remote}
         self._by_group: dict[tuple[str, str], Definition] = {}
         for one in definitions:
@@ -39,9 +39,8 @@ class Snapshot:
     def remote(self, group: str, version: str) -> RemoteAPI | None:
         return self._remote.get((group, version))
 
-    def serves(self, group: str, version: str) -> bool:
-        """Whether this server itself does."""
-        return (group, version) in self._group_versions
+    def is_built_in(self, group: str, version: str) -> bool:
+        return (group, version) in self._built_in
 
     def __iter__(self) -> Iterator[Definition]:
         return iter(self._definitions.values())

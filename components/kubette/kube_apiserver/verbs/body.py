@@ -7,6 +7,7 @@ from kubette.apimachinery import codec, go_values, protobuf, status, validation
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.extensions.custom_resources import type_meta
 from kubette.kube_apiserver.filters import bodies
 
 Object = dict[str, Any]
@@ -27,6 +28,11 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
         why = why if why.startswith(("yaml:", "proto:")) else f"couldn't get version/kind; json parse error: {why}"
         raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})") from None
     obj = decoded.obj
+    if call.resource.kind.is_custom and schema is call.resource.schema:
+        if not obj.get("kind"):
+            why = f"Object 'Kind' is missing in '{raw.decode(errors='replace')}'"
+            raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})")
+        type_meta.check_sent(obj, call.resource.kind)
     check_kind(call, obj, api_version, kind)
     conform(call, obj, schema, field_validation, decoded.duplicates)
     if call.trail is not None:

@@ -11,10 +11,11 @@ from kubette.apimachinery import apply, codec, field_errors, go_values, meta, pa
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.extensions.custom_resources import keywords, type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, options, persist, render, update, write
+from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, write
 
 Object = dict[str, Any]
 
@@ -57,6 +58,9 @@ class Change:
         if self.type == STRATEGIC:
             patched["apiVersion"], patched["kind"] = api_version, kind  # the result is made into this type, whatever it says
             shown = go_values.text(self.document)
+        elif call.resource.kind.is_custom and schema is call.resource.schema:
+            type_meta.check(patched, call.resource.kind)
+            shown = keywords.canonical(patched).decode()
         else:
             patched.setdefault("apiVersion", api_version)
             patched.setdefault("kind", kind)
@@ -176,16 +180,26 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
     def refusal(why: str, error: validation.DecodeError | None) -> ApiError:
         return apply.not_converted(config, validation.unstructured_words(error) if error is not None else why)
 
+    def conform(merged: Object) -> None:
+        if call.resource.codec is None:
+            return body.conform(call, merged, schema, validation.IGNORE, refusal=refusal)
+        try:
+            return call.resource.codec.conform_applied(merged)
+        except validation.DecodeError as error:
+            raise refusal(str(error), error) from None
+
     async def change(old: Object) -> Object | Remove:
         nonlocal created
         created = not old
         live = call.resource.to_served(old) if old else None
         manager = call.query["fieldManager"]
-        merged = apply.apply(live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored)
+        renamed = await other_versions.renamed_fields(call, live or {}, apply.Manager(manager, apply.APPLY, kind.api_version, subresource))
+        merged = apply.apply(live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored, renamed)
         merged = validation.copy(merged)
-        body.conform(call, merged, schema, validation.IGNORE, refusal=refusal)
+        conform(merged)
         update.check_name(call, merged)
         if old:
+            await other_versions.take_changed(call, old, merged, opts.force)
             return await _finish(call, merged, old, opts, subresource, tracked=True)
         if meta.uid(merged):
             why = f"uid mismatch: the provided object specified uid {meta.uid(merged)}, and no existing object was found"

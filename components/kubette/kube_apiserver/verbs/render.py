@@ -85,6 +85,10 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
     kind = "PartialObjectMetadataList" if call.form.transform else call.resource.kind.list_kind
     if call.form.is_protobuf:
         return finish(call, protobuf_encoding.list_of(api_version, kind, metadata, _items(call, records)))
+    if call.resource.kind.is_custom and not call.form.transform:  # a map upstream, so by the alphabet
+        listed = orjson.dumps({"continue": "", **metadata}, option=orjson.OPT_SORT_KEYS)
+        parts = (api_version.encode(), b",".join(_items(call, records)), kind.encode(), listed)
+        return finish(call, b'{"apiVersion":"%b","items":[%b],"kind":"%b","metadata":%b}' % parts)
     parts = (kind.encode(), api_version.encode(), orjson.dumps(metadata), b",".join(_items(call, records)))
     return finish(call, b'{"kind":"%b","apiVersion":"%b","metadata":%b,"items":[%b]}' % parts)
 

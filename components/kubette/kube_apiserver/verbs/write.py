@@ -15,7 +15,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks
+from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks, other_versions
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
 Object = dict[str, Any]
@@ -189,8 +189,8 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
     version = metadata.get("resourceVersion")
     if not version:
         if not resource.strategy.allow_unconditional_update:
-            error = field_errors.invalid("metadata.resourceVersion", "", "must be specified for an update")
-            raise status.invalid(resource.stored.group_kind, name, [error])
+            error = field_errors.invalid("metadata.resourceVersion", 0, "must be specified for an update")
+            raise status.invalid(group_resource, name, [error])
         metadata["resourceVersion"] = old_metadata["resourceVersion"]
     elif version != old_metadata["resourceVersion"]:
         raise status.conflict(group_resource, name)
@@ -236,6 +236,8 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
         call.resource.strategy.prepare_for_update(mutated, old, subresource, call.context())
         if not tracked:
             _track_update(call, obj, mutated, old, options.manager, subresource)
+            if call.resource.codec is not None:
+                await other_versions.track_update(call, old, mutated)
         _validate_update(call, mutated, old, subresource)
         if not is_admitted:
             await call.core.chain.validate(attrs)

@@ -1,21 +1,30 @@
 """Pure: `additionalPrinterColumns` as the columns and cells of a Table."""
 
+from functools import cache
 from typing import Any
 
-from kubette.apimachinery import jsonpath, timestamps
+from kubette.apimachinery import jsonpath, schema, timestamps
+from kubette.kube_apiserver.catalogue.openapi import OBJECT_META
 from kubette.kube_apiserver.extensions.custom_resources import keywords
 
 Object = dict[str, Any]
 
+NAME = {"name": "Name", "type": "string", "format": "name", "jsonPath": ".metadata.name"}
 AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}  # of a version that names none
 
 
+@cache
+def _of_metadata() -> dict[str, str]:
+    return {f".metadata.{name}": field["description"] for name, field in schema.load_definitions()[OBJECT_META]["properties"].items()}
+
+
 def definition(column: Object) -> Object:
+    description = _of_metadata()[column["jsonPath"]] if column is NAME or column is AGE else column.get("description")
     return {
         "name": column["name"],
         "type": column["type"],
         "format": column.get("format", ""),
-        "description": column.get("description") or f"Custom resource definition column (in JSONPath format): {column['jsonPath']}",
+        "description": description or f"Custom resource definition column (in JSONPath format): {column['jsonPath']}",
         "priority": column.get("priority", 0),
     }
 

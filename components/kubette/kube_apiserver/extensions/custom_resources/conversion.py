@@ -27,13 +27,13 @@ class Converter:
 
     def __init__(self, crd: Object, decoders: Mapping[str, Decoder], webhooks: WebhookClient) -> None:
         self.generation = meta.generation(crd)
-        self._decoders, self._client = decoders, webhooks
-        self._webhook: Object | None = crd["spec"].get("conversion", {}).get("webhook")
+        self.decoders, self._client = decoders, webhooks
+        self.webhook: Object | None = crd["spec"].get("conversion", {}).get("webhook")
 
     async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
         """Objects of etcd, which are changed. Their defaults are those of the version that they lay in."""
         for obj in objects:
-            decoder = self._decoders.get(obj.get("apiVersion", ""))
+            decoder = self.decoders.get(obj.get("apiVersion", ""))
             if decoder is None:
                 raise ApiError(500, "", f"request to convert CR from an invalid group/version: {obj.get('apiVersion', '')}")
             decoder.prune(obj)
@@ -45,12 +45,14 @@ class Converter:
         others = [obj for obj in objects if obj["apiVersion"] != api_version]
         if not others:
             return objects
-        if self._webhook is None:
+        if api_version not in self.decoders:
+            raise ApiError(500, "", f"request to convert CR to an invalid group/version: {api_version}")
+        if self.webhook is None:
             made = [copy(obj) | {"apiVersion": api_version} for obj in others]
         else:
-            made = await self._ask(self._webhook, others, api_version)
+            made = await self._ask(self.webhook, others, api_version)
         for obj in made:
-            self._decoders[api_version].prune(obj)
+            self.decoders[api_version].prune(obj)
         in_order = iter(made)
         return [obj if obj["apiVersion"] == api_version else next(in_order) for obj in objects]
 
@@ -71,6 +73,10 @@ class VersionCodec:
     def __init__(self, converter: Converter, api_version: str, storage_version: str) -> None:
         self._converter, self._api_version, self._storage_version = converter, api_version, storage_version
         self._under_way: dict[Record, asyncio.Event] = {}
+        self.has_webhook = converter.webhook is not None
+
+    def conform_applied(self, obj: Object) -> None:
+        self._converter.decoders[self._api_version].conform(obj, keeps_nulls=True)
 
     async def convert(self, obj: Object, api_version: str) -> Object:
         return (await self._converter.converted([obj], api_version))[0]

@@ -17,7 +17,8 @@ _ANYTHING: Node = {PRESERVE: True}
 class Pruning:
     """One walk. `unknown` are the paths of what it dropped, `resources` the embedded ones that it came across."""
 
-    def __init__(self) -> None:
+    def __init__(self, keeps_nulls: bool = False) -> None:
+        self._keeps_nulls = keeps_nulls
         self.unknown: list[str] = []
         self.resources: list[tuple[Object, str]] = []
 
@@ -52,7 +53,7 @@ class Pruning:
                     self.unknown.append(child(path, name))
                     del obj[name]
                     continue
-            elif value is None and "nullable" not in below and "default" not in below:
+            elif value is None and not (self._keeps_nulls or "nullable" in below or "default" in below):
                 del obj[name]
                 continue
             if type(value) is not str:
@@ -106,10 +107,10 @@ class Decoder:
         self._kept = schema if prunes else _ANYTHING
         self._has_defaults = any("default" in node for node in keywords.every(schema))
 
-    def conform(self, obj: Object) -> list[str]:
-        """An object of a client. Answers the paths of unknown fields; raises DecodeError."""
+    def conform(self, obj: Object, keeps_nulls: bool = False) -> list[str]:
+        """An object of a client. Answers the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused."""
         unknown = type_metadata(obj, self._object_meta, "")
-        pruning = self._pruned(obj)
+        pruning = self._pruned(obj, keeps_nulls)
         unknown += sorted(pruning.unknown)
         for resource, path in pruning.resources:
             if error := type_embedded(resource, self._object_meta, path, unknown):
@@ -127,7 +128,7 @@ class Decoder:
         if self._has_defaults:
             fill_defaults(obj, self._schema)
 
-    def _pruned(self, obj: Object) -> Pruning:
-        pruning = Pruning()
+    def _pruned(self, obj: Object, keeps_nulls: bool = False) -> Pruning:
+        pruning = Pruning(keeps_nulls)
         pruning.fields(obj, self._kept, "", keeps=False, is_resource=True)
         return pruning

@@ -9,7 +9,6 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.extensions.custom_resources import columns, keywords, markers, values
 from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
 from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
-from kubette.kube_apiserver.kinds.cells import Column
 from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
@@ -33,7 +32,7 @@ class CustomStrategy(Strategy):
     def __init__(self, kind: Kind, version: Object, schema: Node, minor: int) -> None:
         super().__init__(kind, minor)
         self._schema = schema
-        self._columns = version.get("additionalPrinterColumns") or [columns.AGE]
+        self._columns = [columns.NAME, *(version.get("additionalPrinterColumns") or [columns.AGE])]
         self.selectable = tuple(field["jsonPath"].removeprefix(".") for field in version.get("selectableFields", ()))
         self.initial_status = {} if kind.has_status() else None
         scale = version.get("subresources", {}).get("scale")
@@ -67,19 +66,16 @@ class CustomStrategy(Strategy):
         return keywords.canonical({**obj, "metadata": None}) != keywords.canonical({**old, "metadata": None})
 
     def validate(self, obj: Object) -> list[FieldError]:
-        errors = self._wrong_kind(obj) or self.validate_metadata(obj) + values.errors(obj, self._schema, self.minor)
+        errors = self.validate_metadata(obj) + values.errors(obj, self._schema, self.minor)
         return self._with_extensions(errors, obj, None)
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
-        errors = self._wrong_kind(obj) + object_meta.validate_update(obj, old)
+        errors = object_meta.validate_update(obj, old)
         if subresource != "status":
             errors += values.errors(obj, self._schema, self.minor, old)
         elif "status" in obj:
             errors += values.errors(obj["status"], keywords.member(self._schema, "status") or {}, self.minor, old.get("status"), "status")
         return self._with_extensions(errors, obj, old, subresource == "status")
-
-    def _wrong_kind(self, obj: Object) -> list[FieldError]:
-        return [] if obj.get("kind") == self.kind.kind else [field_errors.invalid("kind", obj.get("kind"), f"must be {self.kind.kind}")]
 
     def _with_extensions(self, errors: list[FieldError], obj: Object, old: Object | None, of_status: bool = False) -> list[FieldError]:
         self._tolerated = []
@@ -105,7 +101,7 @@ class CustomStrategy(Strategy):
         ]
 
     def columns(self) -> list[Object]:
-        return [Column("Name").definition(), *map(columns.definition, self._columns)]
+        return [columns.definition(column) for column in self._columns]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        return [meta.name(obj), *(columns.cell(column, obj, now) for column in self._columns)]
+        return [columns.cell(column, obj, now) for column in self._columns]

@@ -106,7 +106,8 @@ def _alternative(node: Node, path: str) -> Iterator[FieldError]:
     for below, where in keywords.parts({**node, "additionalProperties": None}, path):
         yield from _alternative(below, where)
     for keyword in node.keys() & _OF_STRUCTURE:
-        yield forbidden(f"{path}.{keyword}", f"must be {_OF_STRUCTURE[keyword]} to be structural")
+        if (keyword, node[keyword]) != ("additionalProperties", False):
+            yield forbidden(f"{path}.{keyword}", f"must be {_OF_STRUCTURE[keyword]} to be structural")
     if "metadata" in node.get("properties", ()):
         yield forbidden(f"{path}.properties[metadata]", "must not be specified in a nested context")
 

@@ -4,11 +4,10 @@ Ratcheting (KEP-4008): what an update leaves as it was is not measured, so a sch
 found by its name, that of a list's item by its keys; items of other lists have none.
 """
 
-import decimal
 import math
 from typing import Any
 
-from kubette.apimachinery import field_errors
+from kubette.apimachinery import field_errors, go_values
 from kubette.apimachinery.field_errors import FieldError, child, show
 from kubette.kube_apiserver.extensions.custom_resources import formats, keywords
 from kubette.kube_apiserver.extensions.custom_resources.keywords import INT_OR_STRING, LIST_TYPE, NO_PATH, Node, canonical
@@ -45,19 +44,11 @@ def _is_unchanged(value: Any, old: Any) -> bool:
     return old is not ABSENT and value == old and canonical(value) == canonical(old)
 
 
-def _as_float(number: float) -> str:
-    """Go's `%v`."""
-    exact = decimal.Decimal(repr(number)).normalize()
-    if -4 <= exact.adjusted() < 6:
-        return f"{exact:f}"
-    return f"{exact.scaleb(-exact.adjusted()):f}e{exact.adjusted():+03d}"
-
-
 def _is_multiple(value: float, factor: float) -> bool:
     if type(value) is int and type(factor) is int:
         return value % factor == 0
     times = value / factor
-    return math.isfinite(times) and math.isclose(times, round(times))
+    return abs(times) < 2**53 and math.isclose(times, round(times))
 
 
 class _Walk:
@@ -153,11 +144,8 @@ class _Walk:
             self._wrong_type(path, node["format"], value)
 
     def _number(self, value: float, node: Node, path: str) -> None:
-        if node.get("type") == "integer" and value % 1:
-            self._whole(f"Checked value must be of type integer (default format) in {path}")
-
         def shown(limit: float) -> str:
-            return str(int(limit)) if type(value) is int and not limit % 1 else _as_float(limit)
+            return str(int(limit)) if type(value) is int and not limit % 1 else go_values.text(float(limit))
 
         if (factor := node.get("multipleOf")) is not None:
             if factor <= 0:

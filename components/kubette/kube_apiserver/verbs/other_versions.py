@@ -1,0 +1,62 @@
+"""Managed fields of a custom resource whose versions a webhook converts.
+
+A manager's fields are named as in the version that it wrote. Which of them a write in another version touches is seen only by converting the object,
+before and after, to that version.
+"""
+
+import contextlib
+from collections.abc import Iterator
+from typing import Any
+
+from kubette.apimachinery import apply, field_set, meta, typed
+from kubette.apimachinery.field_set import Trie
+from kubette.apimachinery.schema import ANY
+from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.catalogue.definition import Definition
+from kubette.kube_apiserver.core import Call
+
+Object = dict[str, Any]
+
+
+def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
+    """The other versions in which somebody manages fields."""
+    kind, codec = call.resource.kind, call.resource.codec
+    if codec is None or not codec.has_webhook:
+        return
+    for api_version in sorted({entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}):
+        if found := call.core.resources.find(kind.group, api_version.rpartition("/")[2], kind.resource):
+            yield found
+
+
+async def take_changed(call: Call, old: Object, new: Object, force: bool) -> None:
+    """Managers of other versions lose what `new` changes. Without `force` that is a Conflict. Raises ApiError."""
+    ignored = call.resource.strategy.reset_fields(call.info.subresource)
+    for other in _managed_in(call, new):
+        before, after = await call.resource.convert(old, other.kind), await call.resource.convert(new, other.kind)
+        apply.take_in_version(new, other.kind.api_version, typed.compare(before, after, other.schema or ANY), force, ignored)
+
+
+async def track_update(call: Call, old: Object, new: Object) -> None:
+    """An update is not refused for the sake of bookkeeping."""
+    with contextlib.suppress(ApiError):
+        await take_changed(call, old, new, force=True)
+
+
+async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> dict[apply.Manager, Trie]:
+    """What managers of other versions own, as this version calls it: what is missing here when it is taken away there. Raises ApiError.
+
+    It decides what goes when an applier ceases to name it, so it is not asked for one that never applied.
+    """
+    found: dict[apply.Manager, Trie] = {}
+    for other in _managed_in(call, live):
+        managed = apply.decode(meta.metadata(live)["managedFields"])
+        if not any(applier.is_same_applier(manager) for manager in managed):
+            break
+        there = await call.resource.convert(live, other.kind)
+        for manager, entry in managed.items():
+            if manager.api_version == other.kind.api_version:
+                # Who made a struct does not own all that is in it.
+                owned = field_set.intersection(entry.fields, typed.field_set_of(there, other.schema or ANY))
+                without = await call.resource.convert(typed.remove(there, owned, other.schema or ANY), call.resource.kind)
+                found[manager] = typed.compare(live, without, call.resource.schema or ANY).removed
+    return found
