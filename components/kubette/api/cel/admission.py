@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from kubette.api.cel.checker import JSON_PATCH, Environment, usable_minor
 from kubette.api.cel.library.authorizer import Asking, ResourceCheck
-from kubette.api.cel.program import Program, Unusable
+from kubette.api.cel.program import Program, Unusable, field_error
 from kubette.api.cel.types import BOOL, DYN, INT, NULL, OPTIONAL, STRING, TIMESTAMP, Type, list_of, map_of, object_of
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery.field_errors import FieldError, invalid
+from kubette.apimachinery.field_errors import FieldError
 
 VARIABLES_TYPE = "kubernetes.variables"
 
@@ -60,9 +60,7 @@ class Expression(NamedTuple):
     problem: str = ""
 
     def errors(self, path: str) -> list[FieldError]:
-        if self.problem.startswith("program instantiation"):
-            return [FieldError("Internal error", path, None, self.problem)]
-        return [invalid(path, self.text, self.problem)] if self.problem else []
+        return [field_error(path, self.text, self.problem)] if self.problem else []
 
 
 def _of_variable(found: Type) -> Type:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from kubette.api.cel import macros, syntax, types
+from kubette.api.cel import macros, schemas, syntax, types
 from kubette.api.cel.library import table
 from kubette.api.cel.library.overload import Overload
 from kubette.api.cel.syntax import Aggregate, Bind, Call, CompileError, Entry, Literal, Loop, Name, Node, Select
@@ -13,6 +13,7 @@ from kubette.api.releases import NEWEST_MINOR
 
 Scope = Mapping[str, Type]
 
+_TYPE_PARTS_MAX = 100  # `{a: a}` doubles a type: thirty of them in one line would hold the server for hours
 JSON_PATCH = types.object_of("JSONPatch", {"op": STRING, "path": STRING, "from": STRING, "value": DYN})
 _NAMED_TYPES = {
     Type(one.name).full_name: one
@@ -30,6 +31,7 @@ class Environment:
     minor: int = NEWEST_MINOR  # the release whose libraries it may use
     has_patches: bool = False  # `Object{…}`, `JSONPatch{…}`
     has_bind: bool = False
+    escapes_fields: bool = False  # `a__dash__b` means `a-b` also in a value of unknown type
 
 
 def usable_minor(minor: int, is_stored: bool) -> int:
@@ -69,6 +71,7 @@ class _Checker:
         self.bindings = types.Bindings()
         self.issues: list[tuple[int, str]] = []
         self._found = found
+        self._escapes_fields = environment.escapes_fields
         self._has_patches = environment.has_patches
         self._functions = table.functions(environment.minor, environment.has_patches)
 
@@ -88,6 +91,8 @@ class _Checker:
                 found = self._loop(node, scope)
             case Bind():
                 found = self.node(node.body, {**scope, node.name: self.node(node.value, scope)})
+        if found.params and self.bindings.resolved(found).parts > _TYPE_PARTS_MAX:
+            found = self._refuse(node, "type is too deeply nested")
         self._found.types[node] = found
         return found
 
@@ -129,6 +134,8 @@ class _Checker:
             found = holder.params[1]
         elif holder.find_field:
             self._found.keys[node], found = holder.find_field(node.field) or ("", self._refuse(node, f"undefined field '{node.field}'"))
+        elif holder == DYN and self._escapes_fields:
+            self._found.keys[node] = schemas.unescaped(node.field)
         elif holder.is_variable:
             self.bindings.maybe_unify((DYN, holder))
         elif holder.name.startswith("kubernetes."):

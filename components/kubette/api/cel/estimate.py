@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from kubette.api.cel.checker import Checked
 from kubette.api.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, UNKNOWN, Operand
-from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
+from kubette.api.cel.syntax import OPTIONAL_TARGET, Aggregate, Bind, Call, Literal, Loop, Node, Select
 from kubette.api.cel.types import OPTIONAL, Type
 from kubette.api.cel.values import size_of
 
@@ -97,6 +97,8 @@ class _Estimate(NamedTuple):
             case Bind():
                 value = self.node(node.value, scope)
                 body = self.node(node.body, {**scope, node.name: value})
+                if node.name == OPTIONAL_TARGET:
+                    return body._replace(cost=body.cost + 2 * (value.cost - 1))
                 return _Worst(LIST_COST + value.cost + body.cost, body.size, entries=body.entries)
         assert isinstance(node, Literal)
         return _Worst(0, size_of(node.value))

@@ -5,6 +5,7 @@ charged at once where a branch or a round begins. The limit is looked at where c
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from kubette.api.cel.checker import Checked
@@ -14,6 +15,7 @@ from kubette.api.cel.regex import compile_pattern
 from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
 from kubette.api.cel.values import (
     NO_SUCH_OVERLOAD,
+    NONE,
     Constructed,
     CostExceeded,
     EvaluationError,
@@ -111,6 +113,12 @@ def _bind(slot: object, value: Step, body: Step) -> Step:
     return Step(run, value.cost + body.cost)
 
 
+def _refunded(frame: Frame, found: Any) -> Any:
+    """An optional step to what is not there is free."""
+    frame.cost -= found is NONE
+    return found
+
+
 def _select(node: Select, operand: Step, key: str) -> Step:
     holder_of = operand.run
 
@@ -121,16 +129,19 @@ def _select(node: Select, operand: Step, key: str) -> Step:
         except KeyError:
             raise EvaluationError(f"no such key: {node.field}") from None
         except TypeError:
-            return standard.index(holder, key)
+            return _refunded(frame, standard.index(holder, key))
 
     def test(frame: Frame) -> bool:
         holder = holder_of(frame)
         return key in holder if type(holder) is dict else standard.find(holder, key).has_value
 
+    def find(frame: Frame) -> Any:
+        return _refunded(frame, standard.find(holder_of(frame), key))
+
     cost = operand.cost + (not operand.is_path)
     if node.is_test:
         return Step(test, cost)
-    return Step((lambda frame: standard.find(holder_of(frame), key)) if node.is_optional else get, cost + 1, is_path=True)
+    return Step(find if node.is_optional else get, cost + 1, is_path=True)
 
 
 def _call(function: str, overloads: list[Overload], args: list[Step]) -> Step:
@@ -145,14 +156,17 @@ def _call(function: str, overloads: list[Overload], args: list[Step]) -> Step:
             return Step(_equality(function == "_==_", left.run, right.run), left.cost + right.cost)
         case "_[_]" | "_[?_]", [container, key]:
             cost = container.cost + (not container.is_path) + key.cost + (not key.is_path)
-            return Step(lambda frame: overloads[0].run(container.run(frame), key.run(frame)), cost, is_path=True)
+            return Step(lambda frame: _refunded(frame, overloads[0].run(container.run(frame), key.run(frame))), cost, is_path=True)
         case "@in", [item, items] if items.is_constant and isinstance(known := items.run(Frame({})), list) and all(map(is_key, known)):
-            return Step(lambda frame: overloads[0].run(item.run(frame), known), item.cost)
+            return Step(lambda frame: overloads[0].run(item.run(frame), known), item.cost) if known else _constant(False)
         case "matches" | "find" | "findAll", [_, pattern, *_] if pattern.is_constant and isinstance(text := pattern.run(Frame({})), str):
             try:
                 compile_pattern(text)
             except ValueError as error:
                 raise EvaluationError(str(error)) from None
+    if overloads[1:] and (function in _CONVERSIONS or not function[0].isalpha()):
+        # Upstream knows the price of these by the overload that the checker has chosen.
+        overloads = [replace(one, price=None) for one in overloads]
     run = _dispatch(overloads, [one.run for one in args])
     if function in _CONVERSIONS and args[0].is_constant:
         return _constant(run(Frame({})))
@@ -239,7 +253,7 @@ def _choose(overloads: list[Overload], given: list[Any]) -> Overload:
     function = overloads[0].function
     if function in _RECEIVERS:
         raise EvaluationError(NO_SUCH_OVERLOAD if found[0].name in _RECEIVERS[function].split() else f"{NO_SUCH_OVERLOAD}: {function}")
-    if function in ("@in", "contains", "startsWith", "endsWith"):
+    if function in ("!_", "@in", "matches", "contains", "startsWith", "endsWith"):
         raise EvaluationError(NO_SUCH_OVERLOAD)
     raise EvaluationError(f"{NO_SUCH_OVERLOAD}: {function}({', '.join(one.full_name for one in found)})")
 
@@ -249,8 +263,8 @@ _REFUSE_ANY = "string duration timestamp"
 _RECEIVERS = {
     **dict.fromkeys(("_<_", "_<=_", "_>_", "_>=_"), f"{_REFUSE_ANY} int uint double bool bytes"),
     **dict.fromkeys(("_-_", "_*_", "_/_"), f"{_REFUSE_ANY} int uint double"),
-    **dict.fromkeys(("!_", "-_"), f"{_REFUSE_ANY} int double bool"),
-    **dict.fromkeys(("size", "matches"), _REFUSE_ANY),
+    "-_": f"{_REFUSE_ANY} int double bool",
+    "size": _REFUSE_ANY,
     "_+_": f"{_REFUSE_ANY} int uint double bytes list",
     "_%_": f"{_REFUSE_ANY} int uint",
 }
@@ -283,9 +297,9 @@ def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
     return Step(run, {"list": LIST_COST, "map": MAP_COST}.get(node.type_name, OBJECT_COST) + sum(one.cost for one in keys + values))
 
 
-def _rounds(frame: Frame, over: Run, slots: list[object], cost: int) -> Iterator[Any]:
+def _rounds(frame: Frame, collection: Any, slots: list[object], cost: int) -> Iterator[Any]:
     """Sets the loop's variables for each round, and gives the first of them."""
-    collection, variables = over(frame), frame.variables
+    variables = frame.variables
     if not isinstance(collection, list | dict):
         raise EvaluationError(f"got 'types.{type_of(collection).name.capitalize()}', expected iterable type")
     first, last = slots[0], slots[-1]
@@ -304,9 +318,11 @@ def _loop(macro: str, over: Step, slots: list[object], condition: Step, body: St
 
     def quantify(frame: Frame) -> bool:
         decisive, failure = macro == "exists", None
-        for _ in _rounds(frame, over.run, slots, body.cost + 3 + decisive):
+        collection = over.run(frame)
+        for done, _ in enumerate(_rounds(frame, collection, slots, body.cost + 3 + decisive), 1):
             try:
                 if _truth(compute(frame)) is decisive:
+                    frame.cost += 2 + decisive if done < len(collection) else 0  # upstream finds out in the next round
                     return decisive
             except EvaluationError as error:
                 failure = failure or error
@@ -316,12 +332,12 @@ def _loop(macro: str, over: Step, slots: list[object], condition: Step, body: St
 
     def count(frame: Frame) -> bool:
         # Upstream's rounds may be free of charge, and end with the request's deadline. Nothing can interrupt ours.
-        found = sum(_truth(compute(frame)) for _ in _rounds(frame, over.run, slots, body.cost or 1))
+        found = sum(_truth(compute(frame)) for _ in _rounds(frame, over.run(frame), slots, body.cost or 1))
         frame.cost += 2 * found + 1
         return found == 1
 
     def chosen(frame: Frame, cost: int) -> Iterator[tuple[Any, Any]]:
-        for key in _rounds(frame, over.run, slots, condition.cost):
+        for key in _rounds(frame, over.run(frame), slots, condition.cost):
             if _truth(condition.run(frame)):
                 frame.cost += body.cost + cost
                 yield key, compute(frame)

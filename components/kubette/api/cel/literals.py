@@ -1,15 +1,14 @@
 """Pure: what is refused in an expression whose types are right: lists of mixed types, and patterns, times and templates that cannot be read."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from kubette.api.cel.checker import Checked
-from kubette.api.cel.library import interpolation, times
+from kubette.api.cel.library import interpolation
 from kubette.api.cel.regex import compile_pattern
 from kubette.api.cel.syntax import Aggregate, Bind, Call, Literal, Loop, Node, Select
 from kubette.api.cel.values import EvaluationError
 
 Issues = Iterator[tuple[int, str]]
-_READERS: dict[str, Callable[[str], object]] = {"duration": times.parse_duration, "timestamp": times.parse_timestamp, "matches": compile_pattern}
 
 
 def issues(checked: Checked, node: Node, may_mix: bool = False) -> Issues:
@@ -47,20 +46,29 @@ def _unreadable(checked: Checked, call: Call) -> Issues:
     match call.function, call.args:
         case "format", [Literal(value=template), Aggregate(entries=entries)]:
             yield from _template(checked, call, template, [entry.value for entry in entries])
-        case function, args if function in _READERS and isinstance(text := args[call.is_member], Literal) and isinstance(text.value, str):
+        case "duration" | "timestamp" | "matches" as function, args if isinstance(text := args[call.is_member], Literal):
+            read = compile_pattern if function == "matches" else checked.calls[call][0][0].run
             try:
-                _READERS[function](text.value)
+                if text.value is not None:
+                    read(text.value)
             except (ValueError, EvaluationError):
                 yield text.at, f"invalid {function} argument"
+
+
+def _with_parts(node: Node) -> Iterator[Node]:
+    yield node
+    for entry in node.entries if isinstance(node, Aggregate) else ():
+        yield from _with_parts(entry.value)
 
 
 def _template(checked: Checked, call: Call, template: str, args: list[Node]) -> Issues:
     used = 0
     try:
         for verb, _ in interpolation.clauses(template, len(args)):
-            if not interpolation.fits(verb, given := checked.types[args[used]]):
-                yield args[used].at, interpolation.misfit(verb, given)
-                return
+            for part in _with_parts(args[used]):
+                if not interpolation.fits(verb, checked.types[part]):
+                    yield part.at, interpolation.misfit(verb, checked.types[part])
+                    return
             used += 1
     except EvaluationError as error:
         yield call.at, str(error)

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 from kubette.api.cel import checker, evaluation, literals
 from kubette.api.cel.syntax import CompileError
 from kubette.api.cel.values import CostExceeded, EvaluationError
+from kubette.apimachinery.field_errors import FieldError, invalid
 
 BUDGET = 10_000_000  # of all rules for one object, or of one policy for one binding and parameter
 OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
@@ -45,7 +46,14 @@ class Program:
                 raise CostExceeded
         except (EvaluationError, CostExceeded) as error:
             return Outcome(None, error, frame.cost)
+        except RecursionError:  # hundreds of variables, each made of the one before
+            return Outcome(None, EvaluationError("recursion limit exceeded"), frame.cost)
         return Outcome(value, None, frame.cost)
+
+
+def field_error(path: str, text: str, problem: str) -> FieldError:
+    """For what `Unusable` has said. A constant that cannot be computed is, to upstream, its own fault."""
+    return FieldError("Internal error", path, None, problem) if problem.startswith("program instantiation") else invalid(path, text, problem)
 
 
 def as_message(value: Any) -> str:

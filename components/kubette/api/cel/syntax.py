@@ -4,6 +4,7 @@ The parser is cel-expr-python's, made from the grammar that upstream's is made f
 It hands its tree over as a message, cel.expr.ParsedExpr, whose field numbers are read here.
 """
 
+import math
 import re
 import struct
 from collections import defaultdict
@@ -25,6 +26,7 @@ RESERVED = frozenset(
     }
 )
 NOWHERE = -1
+OPTIONAL_TARGET = "@target"  # the parser gives this name to the receiver of optMap, which upstream computes twice instead
 _CODE_POINTS_MAX = 100_000
 _ISSUES_SHOWN_MAX = 100
 _QUOTED_LINE_MAX = 16384
@@ -116,11 +118,13 @@ class CompileError(Exception):
 def _pointing(text: str, at: int, message: str) -> str:
     if at == NOWHERE:
         return f"ERROR: <input>:-1:0: {message}"
+    if not text:
+        return f"ERROR: <input>:1:0: {message}"
     start = text.rfind("\n", 0, at) + 1
     number, column = text.count("\n", 0, at) + 1, at - start
     line = text[start:].partition("\n")[0].replace("\t", " ")
     said = f"ERROR: <input>:{number}:{column + 1}: {message}"
-    if not text or len(line) > _QUOTED_LINE_MAX:
+    if len(line) > _QUOTED_LINE_MAX:
         return said
     dots = "".join("." if letter.isascii() else "．" for letter in line[:column])
     return f"{said}\n | {line}\n | {dots}{'^' if line[column : column + 1].isascii() else '＾'}"
@@ -161,7 +165,7 @@ def _issues_of(text: str, said: str) -> list[tuple[int, str]]:
         return [(NOWHERE, f"expression recursion limit exceeded: {limit[1]}")]
     starts = [0, *(line_break.end() for line_break in re.finditer("\n", text))]
     found = re.findall(r"^ERROR: <input>:(\d+):(\d+): (.*?)(?=\n \| |\nERROR: |\Z)", said, re.MULTILINE | re.DOTALL)
-    issues = [(starts[int(line) - 1] + int(column) - 1 if int(line) <= len(starts) else NOWHERE, message) for line, column, message in found]
+    issues = [(starts[int(line) - 1] + int(column) - 1, message) for line, column, message in found if int(line) <= len(starts)]
     return issues or [(NOWHERE, said)]
 
 
@@ -206,7 +210,9 @@ class _TreeReader:
         at, kind = self.offsets.get(expression.number(2), 0), max(expression.fields)
         inner = expression.message(kind)
         if kind == _CONSTANT:
-            return Literal(at, _constant(inner))
+            if (value := _constant(inner)) in (math.inf, -math.inf):
+                raise CompileError(self.text, [(at, "invalid double literal")])
+            return Literal(at, value)
         if kind == _IDENT:
             return Name(at, inner.text(1).lstrip("."))
         if kind == _SELECT:

@@ -28,6 +28,10 @@ class Type:
         return f"{name}({', '.join(one.full_name for one in self.params)})" if self.params else name
 
     @property
+    def parts(self) -> int:
+        return 1 + sum(one.parts for one in self.params)
+
+    @property
     def is_variable(self) -> bool:
         return self.name[0] == "_"
 

@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 from kubette.api.cel.types import OPTIONAL, Type
 
 INT_MIN, INT_MAX, UINT_MAX = -(2**63), 2**63 - 1, 2**64 - 1
+ESCAPES = str.maketrans({letter: f"\\{name}" for letter, name in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)})
 NO_SUCH_OVERLOAD = "no such overload"
 
 
@@ -119,7 +120,14 @@ def checked_uint(value: int) -> Uint:
 
 
 def quoted(text: str) -> str:
-    return json.dumps(text, ensure_ascii=False)
+    """Go's `%q`."""
+    escaped = text.translate(ESCAPES)
+    return f'"{escaped if escaped.isprintable() else "".join(map(_printable, escaped))}"'
+
+
+def _printable(letter: str) -> str:
+    code = ord(letter)
+    return letter if letter.isprintable() else f"\\x{code:02x}" if code < 0x80 else f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
 
 
 def double_text(value: float) -> str:

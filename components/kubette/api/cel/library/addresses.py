@@ -60,7 +60,7 @@ def _v6_problem(text: str) -> str:
     return "the :: must expand to at least one field of zeros" if "::" in text else "address string too short"
 
 
-def _address(text: str, complaint: str) -> IPv4Address | IPv6Address:
+def parse_address(text: str, complaint: str) -> IPv4Address | IPv6Address:
     try:
         return ip_address(text)
     except ValueError:
@@ -70,7 +70,7 @@ def _address(text: str, complaint: str) -> IPv4Address | IPv6Address:
 
 
 def _ip(text: str) -> Ip:
-    address = _address(text, f"IP Address {quoted(text)} parse error during conversion from string: ")
+    address = parse_address(text, f"IP Address {quoted(text)} parse error during conversion from string: ")
     if "%" in text:
         raise EvaluationError(f"IP address {quoted(text)} with zone value is not allowed")
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
@@ -83,7 +83,7 @@ def _cidr(text: str) -> Cidr:
     host, slash, bits = text.rpartition("/")
     if not slash:
         raise EvaluationError(f"{complaint}no '/'")
-    address = _address(host, complaint)
+    address = parse_address(host, complaint)
     if "%" in host:
         raise EvaluationError(f"{complaint}IPv6 zones cannot be present in a prefix")
     if not re.fullmatch(r"0|[1-9][0-9]{0,17}", bits):

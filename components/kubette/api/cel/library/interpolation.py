@@ -107,7 +107,7 @@ def _decimal(verb: str, precision: int, value: float) -> str:
     if verb == "f":
         return f"{value:,.{precision}f}"
     mantissa, _, exponent = f"{value:e}".partition("e")
-    return f"{mantissa}\u202f×\u202f10{exponent.translate(_SUPERSCRIPT)}".rjust(precision)  # upstream takes it for the width
+    return f"{mantissa}×10{exponent.translate(_SUPERSCRIPT)}".rjust(precision)  # upstream takes it for the width
 
 
 def _written(verb: str, precision: int, value: Any) -> str:

@@ -38,7 +38,7 @@ def _extreme(pick: Callable[[list[Any]], Any], items: list[Any]) -> Any:
 def _sum(declared: str, items: list[Any]) -> Any:
     name, *others = _type_names(items) or {declared}
     if others or name not in _SUMS:
-        raise EvaluationError(NO_SUCH_OVERLOAD)
+        raise EvaluationError(NO_SUCH_OVERLOAD if others else f"{NO_SUCH_OVERLOAD}: sum(list)")
     return _SUMS[name](items)
 
 

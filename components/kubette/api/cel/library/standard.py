@@ -20,8 +20,10 @@ def find(container: Any, key: Any) -> Optional:
     """`container[?key]`."""
     if isinstance(container, Optional):
         container = container.value
+    if not values.is_key(key):
+        raise EvaluationError(f"invalid qualifier type: {go_values.TYPES.get(type(key)) or values.type_of(key)}")
     if isinstance(container, dict):
-        return Optional(container[key]) if values.is_key(key) and key in container else NONE
+        return Optional(container[key]) if key in container else NONE
     if not isinstance(container, list):
         return NONE
     if isinstance(key, bool) or not isinstance(key, int | float):
@@ -55,7 +57,7 @@ def _remainder(dividend: int, divisor: int) -> int:
     return dividend - divisor * _quotient(dividend, divisor)
 
 
-def _concatenate(one: list[Any], other: list[Any]) -> list[Any]:
+def _concatenate(one: Any, other: Any) -> Any:
     reserve(len(one) + len(other))
     return UnorderedList(list(one.by_identity(one + other).values()), one.keys) if isinstance(one, UnorderedList) else one + other
 
@@ -99,7 +101,7 @@ def _operators() -> Iterator[Overload]:
     yield overload("-_(int) int", lambda value: checked_int(-value))
     yield overload("-_(double) double", operator.neg)
     both = by_size(lambda one, other: scan(one + other), lambda one, other: one.size + other.size)
-    yield from (overload(f"_+_({one}, {one}) {one}", operator.add, both) for one in ("string", "bytes"))
+    yield from (overload(f"_+_({one}, {one}) {one}", _concatenate, both) for one in ("string", "bytes"))
     yield overload("_+_(list(A), list(A)) list(A)", _concatenate, by_size(lambda *_: 1, both.result_size))
     yield overload("@in(A, list(A)) bool", lambda item, items: values.contains(items, item), by_size(lambda _, items: items))
     yield overload("@in(A, map(A, B)) bool", lambda key, entries: values.is_key(key) and key in entries)

@@ -5,10 +5,8 @@ from typing import Any
 
 from kubette.api.cel.library.overload import COPY, SCAN, UNKNOWN, Operand, Price, by_size, overload, reserve, scan
 from kubette.api.cel.regex import compile_pattern
-from kubette.api.cel.values import EvaluationError, size_of
+from kubette.api.cel.values import ESCAPES, EvaluationError, size_of
 from kubette.apimachinery import go_values
-
-_ESCAPES = str.maketrans({letter: f"\\{name}" for letter, name in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)})
 
 
 def _pattern(text: str, complaint: str = "") -> Any:
@@ -84,7 +82,10 @@ def _split_size(text: Operand, _: Operand, limit: Operand | None = None) -> int:
 def _join(items: list[Any], separator: str = "") -> str:
     for item in items:
         if not isinstance(item, str):
-            raise EvaluationError(f"join: invalid input: {go_values.text(item)}")
+            signature = "list, string" if separator else "list"
+            raise EvaluationError(
+                f"join: invalid input: {go_values.text(item)}" if isinstance(items[0], str) else f"no such overload: join({signature})"
+            )
     return separator.join(items)
 
 
@@ -132,6 +133,6 @@ OVERLOADS = [
     overload(".split(string, string, int) list(string)", _split, _SPLIT),
     overload(".join(list(string)) string", _join, _JOIN),
     overload(".join(list(string), string) string", _join, _JOIN),
-    overload("strings.quote(string) string", lambda text: f'"{text.translate(_ESCAPES)}"', by_size(scan, lambda text: text.size * 2 + 2)),
+    overload("strings.quote(string) string", lambda text: f'"{text.translate(ESCAPES)}"', by_size(scan, lambda text: text.size * 2 + 2)),
 ]
 JSON_PATCH = [overload("jsonpatch.escapeKey(string) string", lambda key: key.replace("~", "~0").replace("/", "~1"), COPY)]

@@ -58,6 +58,11 @@ def parse_duration(text: str) -> Duration:
     raise unconvertible("google.protobuf.Duration")
 
 
+def _no_duration(_: int) -> Duration:
+    """Upstream declares this conversion, and cannot make it."""
+    raise EvaluationError("type conversion error from 'int' to 'google.protobuf.Duration'")
+
+
 def duration_text(duration: Duration) -> str:
     return f"{Decimal(repr(duration.nanos / SECOND)).normalize():f}s"
 
@@ -97,6 +102,7 @@ OVERLOADS = [
     overload("timestamp(string) timestamp", parse_timestamp),
     overload("timestamp(int) timestamp", lambda seconds: Timestamp(seconds * SECOND)),
     overload("duration(string) duration", parse_duration),
+    overload("duration(int) duration", _no_duration),
     overload("int(timestamp) int", lambda moment: moment.nanos // SECOND),
     overload("int(duration) int", lambda span: span.nanos),
     overload("string(timestamp) string", str),

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 from urllib.parse import parse_qs, quote, unquote, unquote_to_bytes
 
+from kubette.api.cel.library.addresses import parse_address
 from kubette.api.cel.library.overload import COPY, overload
 from kubette.api.cel.values import EvaluationError, quoted
 
@@ -41,7 +42,12 @@ def _host_problem(host: str) -> str:
     if host.startswith("["):
         if "]" not in host:
             return "missing ']' in host"
-        port = host.rpartition("]")[2]
+        address, _, port = host[1:].rpartition("]")
+        try:
+            if parse_address(unquote(address), "invalid host: ").version == 4:
+                return "invalid IP-literal"
+        except EvaluationError as error:
+            return str(error)
     else:
         port = host[host.rfind(":") :] if ":" in host else ""
     if not re.fullmatch(r"(:[0-9]*)?", port):

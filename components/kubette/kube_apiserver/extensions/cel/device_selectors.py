@@ -4,7 +4,7 @@ from kubette.api.cel import types
 from kubette.api.cel.checker import Environment, usable_minor
 from kubette.api.cel.estimate import worst_cost
 from kubette.api.cel.evaluation import COST_MAX
-from kubette.api.cel.program import Program, Unusable
+from kubette.api.cel.program import Program, Unusable, field_error
 from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, too_long
@@ -29,7 +29,7 @@ def check_expression(expression: str, path: str, stored: bool = False, minor: in
     try:
         program = Program(expression, Environment({"device": device}, usable_minor(minor, stored), has_bind=True))
     except Unusable as error:
-        return [invalid(path, expression, str(error))]
+        return [field_error(path, expression, str(error))]
     if program.type not in (types.BOOL, _ATTRIBUTE):
         return [invalid(path, expression, f"must evaluate to bool or the unknown type, not {program.type.full_name}")]
     return [forbidden(path, "too complex, exceeds cost limit")] if worst_cost(program.checked, device, "device") > COST_MAX else []

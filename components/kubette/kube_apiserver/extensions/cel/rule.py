@@ -21,7 +21,9 @@ _ESCAPED = dict(zip("abfnrtv'\\", "\a\b\f\n\r\t\v'\\", strict=True))
 
 
 def _environment(rule: Rule, self_type: Type, minor: int) -> Environment:
-    return Environment({"self": self_type, "oldSelf": types.optional_of(self_type) if rule.get("optionalOldSelf") else self_type}, minor)
+    return Environment(
+        {"self": self_type, "oldSelf": types.optional_of(self_type) if rule.get("optionalOldSelf") else self_type}, minor, escapes_fields=True
+    )
 
 
 def compile_condition(rule: Rule, self_type: Type, minor: int = NEWEST_MINOR) -> Program:

@@ -31,6 +31,15 @@ class Denial(NamedTuple):
     reason: str = ""
 
 
+def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
+    return (attrs.group, attrs.resource) == ("", "namespaces")
+
+
+def _namespace_object(stored: Object) -> Object:
+    metadata = {name: value for name, value in stored["metadata"].items() if name not in ("managedFields", "ownerReferences")}
+    return {"metadata": metadata, "spec": stored.get("spec", {}), "status": stored.get("status", {})}
+
+
 class Invocations:
     def __init__(self, catalogue: Catalogue, lister: Lister, authorizer: Authorizer) -> None:
         self._catalogue = catalogue
@@ -55,6 +64,7 @@ class Invocations:
     async def of(self, attrs: AdmissionAttributes, policies: list[Object], bindings: list[Object]) -> tuple[list[Invocation], list[Denial]]:
         """The denials are of policies that cannot be asked, and do not ignore that."""
         self._bind(policies, bindings)
+        namespace = attrs.name if _is_about_namespace(attrs) else attrs.namespace
         found: list[Invocation] = []
         denials: list[Denial] = []
 
@@ -74,7 +84,7 @@ class Invocations:
                 reference = binding["spec"].get("paramRef")
                 try:
                     if await self._matched(attrs, binding["spec"].get("matchResources", {})):
-                        given = await params.collect(source, reference, attrs.namespace) if source and reference else (None,)
+                        given = await params.collect(source, reference, namespace) if source and reference else (None,)
                         found += [Invocation(policy, binding, version, one) for one in given]
                 except (Misconfigured, ApiError) as error:
                     failed(policy, meta.name(binding), error)
@@ -97,9 +107,10 @@ class Invocations:
     async def inputs(self, attrs: AdmissionAttributes, invocation: Invocation) -> Inputs:
         """Raises ApiError."""
         namespace = None
-        if attrs.namespace and (attrs.group, attrs.resource) != ("", "namespaces"):
-            namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
-            if namespace is None:
+        if attrs.namespace and not _is_about_namespace(attrs):
+            stored = await self._lister.get("", "namespaces", "", attrs.namespace)
+            if stored is None:
                 raise status.not_found("namespaces", attrs.namespace)
+            namespace = _namespace_object(stored)
         new, old = [await attrs.request.shown(one, invocation.version) for one in (attrs.object, attrs.old_object)]
         return Inputs(new, old, matching.admission_request(attrs, invocation.version), attrs.user, self._authorizer, invocation.params, namespace)
