@@ -2,7 +2,7 @@
 
 Subjects and uses are those of "Kubernetes The Hard Way": one certificate for all API servers, which is also what they show to kubelets (as the
 user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has an authority of its own: with the cluster's, every kubelet's
-certificate would open etcd.
+certificate would open etcd. And there is a front proxy, for aggregated APIs.
 """
 
 import datetime
@@ -11,7 +11,7 @@ from kubette.kubeadm import pki
 from kubette.machines import spec
 
 # Not "Kubernetes": names are compared without case, and a leaf `kubernetes` under it would look self-signed.
-AUTHORITIES = {"ca": "kubernetes-ca", "etcd-ca": "etcd-ca"}
+AUTHORITIES = {"ca": "kubernetes-ca", "etcd-ca": "etcd-ca", "front-proxy-ca": "front-proxy-ca"}
 _EVERYWHERE = ("localhost", "127.0.0.1")
 SERVICE_NAMES = (
     "kubernetes",
@@ -30,6 +30,7 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
     found = [
         pki.Leaf("kube-api-server", "ca", "kubernetes", client=True, server=True, sans=tuple(api_names)),
         pki.Leaf("etcd-client", "etcd-ca", "kube-api-server", client=True),
+        pki.Leaf("front-proxy-client", "front-proxy-ca", "front-proxy-client", client=True),
         pki.Leaf("service-accounts", "ca", "service-accounts", client=True),
         pki.Leaf("admin", "ca", "admin", ("system:masters",), client=True),
         pki.Leaf("kube-controller-manager", "ca", "system:kube-controller-manager", ("system:kube-controller-manager",), client=True),

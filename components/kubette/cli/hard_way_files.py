@@ -86,7 +86,8 @@ def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pai
     made.add_pair("etc/etcd/ca", pairs["etcd-ca"])
     made.add_pair("etc/etcd/etcd-server", pairs[f"etcd-server/{machine.name}"])
     made.add(f"{KUBERNETES}/etcd-ca.crt", pairs["etcd-ca"][0])
-    for stem in ("ca", "kube-api-server", "service-accounts", "etcd-client"):
+    made.add(f"{KUBERNETES}/front-proxy-ca.crt", pairs["front-proxy-ca"][0])
+    for stem in ("ca", "kube-api-server", "service-accounts", "etcd-client", "front-proxy-client"):
         made.add_pair(f"{KUBERNETES}/{stem}", pairs[stem])
     for component in ("kube-controller-manager", "kube-scheduler"):
         made.add_yaml(f"{KUBERNETES}/{component}.kubeconfig", _kubeconfig(LOCAL_API, f"system:{component}", pairs, component), 0o600)

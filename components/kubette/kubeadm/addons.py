@@ -1,4 +1,4 @@
-"""The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and the class that `kubette up` adds."""
+"""The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and what `kubette up` adds."""
 
 from string import Template
 from typing import Any
@@ -51,3 +51,8 @@ def network_policies() -> list[dict[str, Any]]:
 def storage_class() -> list[dict[str, Any]]:
     """No addon of kubeadm's: a cluster that is set up by hand has none, as upstream's."""
     return _objects("storage-class", {})
+
+
+def metrics_api(address: str, port: int) -> list[dict[str, Any]]:
+    """Nor is this: the APIService of the resource metrics, and the way to their server."""
+    return _objects("metrics-api", {"address": address, "port": str(port)})

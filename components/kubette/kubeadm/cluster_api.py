@@ -17,11 +17,13 @@ from kubette.kubeadm import dry_run
 _KINDS = {
     res.kind: res
     for res in (
+        r.APISERVICES,
         r.CLUSTERROLEBINDINGS,
         r.CLUSTERROLES,
         r.CONFIGMAPS,
         r.DAEMONSETS,
         r.DEPLOYMENTS,
+        r.ENDPOINTSLICES,
         r.ROLEBINDINGS,
         r.ROLES,
         r.SECRETS,

@@ -1,7 +1,8 @@
 """The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
 
 A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (Nodes to routes on the switch), the host's node ports
-(Services to listeners on 127.0.0.1), the way out (`way_out/`) and the cluster's storage (`local_path/`). All of it follows watches and the supervisor's word on who has power; nothing is polled but the health of
+(Services to listeners on 127.0.0.1), the way out (`way_out/`), the cluster's storage (`local_path/`) and its `resource_metrics/`.
+All of it follows watches and the supervisor's word on who has power; nothing is polled but the health of
 several control planes and the age of the administrator's kubeconfig.
 
 One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's and opens sockets there.
@@ -180,6 +181,7 @@ class Gateway:
         from kubette.client import reflector, resources, rest
         from kubette.client.kubeconfig import KubeconfigError, from_file
         from kubette.machines.local_path.provisioner import Provisioner
+        from kubette.machines.resource_metrics.server import MetricsServer
 
         while True:
             self._reload.clear()
@@ -194,6 +196,8 @@ class Gateway:
                 for watched, sink in ((resources.NODES, self._nodes), (resources.SERVICES, self._services)):
                     watches.start(reflector.Reflector(client, watched, sink).run(), watched.resource)
                 watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
+                metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
+                watches.start(tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)), "metrics")
                 reloaded, failed = watches.start(self._reload.wait()), watches.start(watches.wait())
                 await asyncio.wait([reloaded, failed], return_when=asyncio.FIRST_COMPLETED)
                 if failed.done():

@@ -12,6 +12,7 @@ from kubette.api import releases
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
+METRICS_PORT = 4443  # of the resource metrics, at the load balancer's address
 PREFIX_LENGTH = 24
 POD_NETWORK = "10.244.0.0/16"
 SERVICE_NETWORK = "10.96.0.0/12"  # kubeadm's default

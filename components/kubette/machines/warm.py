@@ -40,6 +40,7 @@ LIBRARIES = (
     "cryptography.hazmat.primitives.asymmetric.rsa",
     "cryptography.hazmat.primitives.asymmetric.ec",
     "kubette.machines.local_path.provisioner",  # what the gateway runs once there is an API
+    "kubette.machines.resource_metrics.server",
 )
 
 

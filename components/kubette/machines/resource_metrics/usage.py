@@ -1,0 +1,55 @@
+"""Pure: what a node and its containers use, from two summaries of its kubelet."""
+
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import quantity, timestamps
+from kubette.apimachinery.quantity import Quantity
+
+Object = dict[str, Any]
+
+STAMP_ERROR_S = 2.0  # between two times that are told in whole seconds
+
+
+class Reading(NamedTuple):
+    """An answer of /stats/summary, and the monotonic time when it came."""
+
+    at: float
+    summary: Object
+
+
+class Usage(NamedTuple):
+    """A NodeMetrics, and PodMetrics by namespace and name, each without its metadata."""
+
+    node: Object | None
+    pods: dict[tuple[str, str], Object]
+
+
+def between(first: Reading, last: Reading) -> Usage:
+    """A pod is left out while one of its containers has been read only once."""
+    window_s, node = last.at - first.at, last.summary["node"]
+    used = _used(first.summary["node"], node, window_s)
+    if used is None:
+        return Usage(None, {})
+    when = {"timestamp": node["cpu"]["time"], "window": f"{round(window_s, 3):g}s"}
+    before = {(pod["podRef"]["uid"], one["name"]): one for pod in first.summary.get("pods") or () for one in pod.get("containers") or ()}
+    pods = {}
+    for pod in last.summary.get("pods") or ():
+        ref = pod["podRef"]
+        found = {one["name"]: _used(before.get((ref["uid"], one["name"]), {}), one, window_s) for one in pod.get("containers") or ()}
+        if found and all(found.values()):
+            pods[ref["namespace"], ref["name"]] = {**when, "containers": [{"name": name, "usage": found[name]} for name in sorted(found)]}
+    return Usage({**when, "usage": used}, pods)
+
+
+def _used(first: Object, last: Object, window_s: float) -> dict[str, str] | None:
+    try:
+        spent = last["cpu"]["usageCoreNanoSeconds"] - first["cpu"]["usageCoreNanoSeconds"]
+        told_s = timestamps.parse_time(last["cpu"]["time"]) - timestamps.parse_time(first["cpu"]["time"])
+        memory = last["memory"]["workingSetBytes"]
+    except KeyError:  # every field of a summary is optional
+        return None
+    if spent < 0:  # it was started again
+        return None
+    # Upstream's kubelet answers with what it has measured some seconds ago.
+    seconds = told_s if told_s > 0 and abs(told_s - window_s) > STAMP_ERROR_S else window_s
+    return {"cpu": str(Quantity(int(spent / seconds))), "memory": str(quantity.of(memory, quantity.BINARY_SI))}
