@@ -1,0 +1,315 @@
+"""Real programs from real registries: as root, as an ordinary user with newuidmap, and as one without.
+
+The host of these clusters is made of namespaces: a network with nothing but a loopback, where Debian's docker-registry plays Docker Hub and ghcr.io, and
+mounts that give it its own /etc/hosts and an ordinary user.
+"""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness import debian_images, isolation, judges, pki, registries
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.oci_images import Layout, file, layer, skopeo
+
+pytestmark = [pytest.mark.root, pytest.mark.needs("docker-registry", "skopeo", "umoci", "newuidmap", "unshare", "setpriv", "ip", "curl")]
+
+HUB, GHCR, SILENT, LOCAL = "192.0.2.1", "192.0.2.2", "192.0.2.3", "localhost:5001"
+UID = 54321
+ROOT, MANY_IDS, ONE_ID = "root", "many-ids", "one-id"
+LISTING = (
+    "cd t; find . ! -type d -exec stat -c '%N %F %a %h %s %Y' {} + | sort; find . -type d -exec stat -c '%n %a' {} + | sort; "
+    "find . -type f -exec md5sum {} + | sort"
+)
+
+
+@dataclass(frozen=True)
+class World:
+    folder: Path
+    layout: Layout
+    authority: pki.Authority
+
+    def entrance(self, who: str, home: Path) -> tuple[str, ...]:
+        """What to put before a command of that user."""
+        mounts = [["--bind", f"{self.folder}/{name}", f"/etc/{name}"] for name in ("hosts", "passwd", "subuid", "subgid")]
+        # The way to the checkout and to Python may lead through root's home.
+        above = {folder for path in (__file__, sys.prefix, sys.base_prefix) for folder in Path(path).resolve().parents}
+        mounts += [["-t", "overlay", "-o", f"lowerdir={self.folder}/open:{one}", "none", str(one)] for one in above if not one.stat().st_mode & 1]
+        script = "".join(f"mount {shlex.join(words)}; " for words in mounts) + 'exec "$@"'
+        user = () if who == ROOT else ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups")
+        settings = (f"HOME={home}", f"SSL_CERT_FILE={self.authority.cert}", "no_proxy=*", "DOCKER_CONFIG=", "XDG_CONFIG_HOME=")
+        if who == ONE_ID:
+            settings += (f"PATH={self.folder}/no-uidmap:{os.environ['PATH']}",)
+        return ("unshare", "--mount", "sh", "-ec", script, "-", *user, "env", "-C", str(home), *settings)
+
+
+@pytest.fixture(scope="module")
+def world() -> Iterator[World]:
+    with isolation.sealed(), tempfile.TemporaryDirectory(prefix="kubette-") as name, contextlib.ExitStack() as stack:
+        folder = Path(name)
+        folder.chmod(0o755)
+        (folder / "open").mkdir()
+        (folder / "no-uidmap").mkdir()
+        (folder / "no-uidmap/newuidmap").symlink_to(shutil.which("false"))
+        (folder / "hosts").write_text(f"127.0.0.1 localhost\n{HUB} registry-1.docker.io\n{GHCR} ghcr.io\n{SILENT} registry.k8s.io\n")
+        (folder / "passwd").write_text(f"root:x:0:0::/root:/bin/sh\nordinary:x:{UID}:{UID}::/:/bin/sh\n")
+        for table in ("subuid", "subgid"):
+            (folder / table).write_text("ordinary:900000000:65536\n")
+        subprocess.run([judges.find("ip"), "address", "add", "192.0.2.1/29", "dev", "lo"], check=True)
+        made = World(folder, Layout(folder / "layout"), pki.Authority(folder, "internet"))
+        os.chmod(made.authority.cert, 0o644)
+        tls = registries.with_tls(made.authority.issue("registries", names=["registry-1.docker.io", "ghcr.io"]))
+        stack.enter_context(registries.registry(folder, "127.0.0.1:5001"))
+        stack.enter_context(registries.registry(folder, f"{HUB}:443", tls, stack.enter_context(registries.with_tokens(made.authority))))
+        stack.enter_context(registries.registry(folder, f"{GHCR}:443", tls, registries.with_password(folder)))
+        for image in ("nginx:1.27", "postgres:16", "redis:7", "layered:1", "odd:1"):
+            registries.push(getattr(debian_images, image.partition(":")[0])(made.layout), f"{LOCAL}/library/{image}")
+        registries.push(debian_images.app(made.layout, "private"), f"{LOCAL}/me/app:dev")
+        yield made
+
+
+@pytest.fixture(scope="class")
+def mine(world: World, new_cluster: Callable[..., Cluster], request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    who, workers = request.cls.who, request.cls.workers
+    home = world.folder / who
+    home.mkdir()
+    if who != ROOT:
+        os.chown(home, UID, UID)
+    made = new_cluster(who, place=home, as_user=world.entrance(who, home))
+    try:
+        made.up("--offline=false", f"--workers={workers}")
+        made.kubectl.wait("create", "serviceaccount/default")
+        yield made
+    finally:
+        made.remove()
+
+
+def run(mine: Cluster, name: str, image: str, container: dict[str, Any] | None = None, **spec: Any) -> None:
+    containers = [{"name": "main", "image": image, **(container or {})}]
+    spec = {"containers": containers, "nodeName": "controlplane", "restartPolicy": "Never", "terminationGracePeriodSeconds": 0, **spec}
+    mine.kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
+
+
+def output(mine: Cluster, pod: str) -> str:
+    mine.kubectl.wait("jsonpath={.status.phase}=Succeeded", f"pod/{pod}")
+    return mine.kubectl("logs", pod)
+
+
+def event(mine: Cluster, pod: str, reason: str) -> str:
+    return eventually(lambda: mine.kubectl.jsonpath("{.items[*].message}", "events", f"--field-selector=involvedObject.name={pod},reason={reason}"))
+
+
+def images(mine: Cluster, *flags: str) -> str:
+    return subprocess.run([*mine.as_user, mine.program, "images", *flags], env=mine.environment, capture_output=True, text=True, check=True).stdout
+
+
+class ForEveryUser:
+    """What holds whoever has started the cluster."""
+
+    def test_nginx_comes_from_docker_hub_and_drops_its_rights(self, mine: Cluster) -> None:
+        kubectl = mine.kubectl
+        kubectl("create", "deployment", "web", "--image=nginx:1.27")
+        kubectl.wait("condition=Available", "deployment/web")
+        (pod,) = kubectl.json("get", "pods", "-l", "app=web")["items"]
+        name, status = pod["metadata"]["name"], pod["status"]
+        page = mine.on("controlplane", "curl", "-si", "--retry", "9", "--retry-connrefused", status["podIP"])
+        assert re.search(r"Server: nginx/.*from the image", page, re.S)
+        assert event(mine, name, "Pulled").endswith(" bytes. Provided by registry-1.docker.io.")
+        digest = json.loads(skopeo("inspect", "--tls-verify=false", f"docker://{LOCAL}/library/nginx:1.27"))["Digest"]
+        assert status["containerStatuses"][0]["imageID"] == f"docker.io/library/nginx@{digest}"
+        assert kubectl.exec(name, "ls /usr/sbin /usr/share").split() == ["/usr/sbin:", "nginx", "/usr/share:", "nginx"]
+        who = "awk '{print $1}' uid_map" if mine.name == ONE_ID else "awk '/^Uid/ {print $2}' status"
+        assert kubectl.exec(name, f"cd $(dirname $(grep -lx PPid:.1 /proc/*/status)); {who}") == "101\n"
+        with kubectl.follow("logs", "-f", name) as lines:
+            lines.until('"GET / HTTP/1.1" 200')
+            kubectl("delete", "deployment", "web")
+            lines.until("(SIGQUIT) received")
+
+    def test_postgres_initialises_its_data_as_its_own_user(self, mine: Cluster) -> None:
+        kubectl = mine.kubectl
+        kubectl("run", "db", "--image=postgres:16", "--env=POSTGRES_PASSWORD=x")
+        kubectl.wait("condition=Ready", "pod/db")
+        with kubectl.follow("logs", "-f", "db") as lines:
+            lines.until('will be owned by user "postgres"', 120)
+            lines.until("ready to accept connections", 120)
+        code, shown = kubectl.on_terminal(["exec", "-it", "db", "--", "psql", "-U", "postgres", "-P", "pager=off"], "select 6 * 7007 \\g \\q\n")
+        assert (code, "42042" in shown) == (0, True), shown
+        look = "sh -c 'id -un; id -gn; stat -c %U $PGDATA/PG_VERSION'"
+        ways = ("gosu postgres", "/usr/bin/setpriv --reuid=postgres --regid=postgres --clear-groups")
+        assert kubectl.exec("db", "; ".join(f"{way} {look}" for way in ways)).split() == ["postgres"] * 6
+        kubectl("delete", "pod", "db")
+
+    def test_redis_writes_to_a_volume_by_fs_group(self, mine: Cluster) -> None:
+        container = {
+            "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+            "readinessProbe": {"exec": {"command": ["redis-cli", "ping"]}, "periodSeconds": 1, "timeoutSeconds": 30},
+            "securityContext": {"readOnlyRootFilesystem": True, "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        }
+        run(mine, "cache", "redis:7", container, securityContext={"fsGroup": 2000}, volumes=[{"name": "data", "emptyDir": {}}])
+        mine.kubectl.wait("condition=Ready", "pod/cache")
+        seen = mine.kubectl.exec(
+            "cache", "redis-cli save; stat -c '%U %g' dump.rdb; id -G; echo $HOME; grep CapBnd /proc/1/status; ! touch /tmp/a 2>&1"
+        )
+        groups = ["redis 998", "998"] if mine.name == ONE_ID else ["redis 2000", "998 102 2000"]
+        assert seen.splitlines() == ["OK", *groups, "/data", f"CapBnd:\t{0:016}", "touch: /tmp/a: Read-only file system"]
+
+    def test_twenty_layers_make_the_tree_that_umoci_makes_with_overlays_and_without(self, mine: Cluster, world: World, tmp_path: Path) -> None:
+        subprocess.run(["umoci", "unpack", f"--image={world.layout.path}:layered", tmp_path / "bundle"], check=True)
+        expected = subprocess.check_output(
+            [judges.find("chroot"), tmp_path / "bundle/rootfs", "/bin/sh", "-c", LISTING], env={"PATH": "/bin"}, text=True
+        )
+        assert "step11" in expected
+        run(mine, "overlaid", "layered:1", {"command": ["sh", "-c", LISTING]})
+        assert output(mine, "overlaid") == expected
+        # An overlay cannot be the upper half of another.
+        snapshots = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots"
+        mine.typed("controlplane", f"cd /tmp; mkdir l u w; mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none {snapshots}")
+        try:
+            run(mine, "copied", "layered:1", {"command": ["sh", "-c", LISTING]})
+            assert output(mine, "copied") == expected
+            assert mine("status").count("each container gets a copy of its image") == 1
+        finally:
+            mine.typed("controlplane", f"umount --lazy {snapshots}")
+
+    def test_odd_owners_run_with_a_word_and_capabilities_of_files_count(self, mine: Cluster) -> None:
+        script = "id -u; id -g; ls /owned; /capable/grep CapEff /proc/self/status; cp /owned/far /tmp; cat /tmp/far"
+        run(mine, "odd", "odd:1", {"command": ["sh", "-ec", script], "securityContext": {"readOnlyRootFilesystem": True, "runAsNonRoot": True}})
+        assert output(mine, "odd").split() == [*[str(debian_images.FAR_OWNER)] * 2, "far", "near", "CapEff:", f"{1 << 13:016x}", "far"]
+        told = event(mine, "odd", "Pulled")
+        assert "device nodes were skipped (/owned/null)" in told
+        assert ("files of owners beyond this user's ids" in told) == (mine.name != ROOT)
+
+    def test_a_loaded_image_is_on_all_machines(self, mine: Cluster, world: World) -> None:
+        skopeo("copy", debian_images.app(world.layout, "loaded"), f"docker-archive:{mine.directory}/app.tar:app:latest")
+        assert mine("load", "app.tar") == "Loaded image: docker.io/library/app:latest\n"
+        for machine in mine.status()["machines"]:
+            run(mine, machine["name"], "app", {"imagePullPolicy": "Never"}, nodeName=machine["name"])
+            assert output(mine, machine["name"]) == "loaded\n"
+        run(mine, "always", "app")
+        assert event(mine, "always", "Pulled").endswith("Provided by kubette load.")
+
+
+class AtTheEnd:
+    def test_pruning_spares_what_runs_and_purging_spares_the_store(self, mine: Cluster) -> None:
+        run(mine, "stays", "odd:1")
+        mine.kubectl.wait("condition=Ready", "pod/stays")
+        mine.on("controlplane", "crictl", "pull", "postgres:16")
+        eventually(lambda: images(mine, "--prune"), lambda said: "Deleted: docker.io/library/postgres:16" in said)
+        assert "postgres" not in mine.on("controlplane", "crictl", "images")
+        assert mine.kubectl.exec("stays", "cat /owned/far") == "far"
+        assert re.search(rf"docker.io/library/odd:1 +\w{{13}} +[\d.]+MB +pulled +{mine.name}\n", images(mine))
+        mine("down", "--purge")
+        assert re.search(r"docker.io/library/odd:1 .* -\n", images(mine))
+        images(mine, "--prune")
+        assert images(mine) == "No images.\n"
+        assert list(mine.home.glob(".images/*/*")) == []
+
+
+class Once:
+    """What does not depend on the user."""
+
+    def test_a_private_image_needs_a_secret_or_the_hosts_login(self, mine: Cluster) -> None:
+        kubectl, image, always = mine.kubectl, "ghcr.io/me/app:dev", {"imagePullPolicy": "Always"}
+        kubectl("run", "stranger", f"--image={image}")
+        assert "authorization failed: no basic auth credentials" in event(mine, "stranger", "Failed")
+        kubectl("delete", "pod", "stranger")
+        login = ("--docker-server=ghcr.io", f"--docker-username={registries.USER}", f"--docker-password={registries.PASSWORD}")
+        kubectl("create", "secret", "docker-registry", "key", *login)
+        kubectl.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "keyed"}, "imagePullSecrets": [{"name": "key"}]})
+        run(mine, "by-secret", image, always, imagePullSecrets=[{"name": "key"}])
+        run(mine, "by-account", image, always, serviceAccountName="keyed")
+        assert output(mine, "by-secret") == output(mine, "by-account") == "private\n"
+        (mine.directory / ".docker").mkdir()
+        (mine.directory / ".docker/config.json").write_text(json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}}))
+        run(mine, "by-login", image, always)
+        assert output(mine, "by-login") == "private\n"
+
+    def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(self, mine: Cluster, world: World) -> None:
+        for version in ("first", "second"):
+            registries.push(debian_images.app(world.layout, version), f"{LOCAL}/app")
+            mine.kubectl("run", version, f"--image={LOCAL}/app", "--restart=Never")
+            assert output(mine, version) == f"{version}\n"
+
+    def test_a_registry_on_a_machine_is_a_mirror_by_hosts_toml(self, mine: Cluster, world: World) -> None:
+        root = mine.home / mine.name / "machines/node01"
+        for name in ("opt/registry", "etc/containerd/certs.d/quay.io"):
+            (root / name).mkdir(parents=True)
+        shutil.copytree(world.folder / "storage", root / "opt/registry/storage", copy_function=os.link)
+        settings = {"version": "0.1", "storage": {"filesystem": {"rootdirectory": "/opt/registry/storage"}}, "http": {"addr": ":5000"}}
+        (root / "opt/registry/config.yaml").write_text(json.dumps(settings))
+        (root / "etc/containerd/certs.d/quay.io/hosts.toml").write_text('[host."http://node01:5000"]\n')
+        subprocess.run(["chown", "-R", f"--reference={root}", root / "opt/registry", root / "etc/containerd"], check=True)
+        serve = "docker-registry serve /opt/registry/config.yaml &>/dev/null & trap 'kill $!' EXIT; curl -s --retry 9 --retry-connrefused node01:5000"
+        mine.typed("node01", f"{serve}; crictl pull quay.io/me/app:dev")
+        assert "provided by node01:5000" in mine.on("node01", "crictl", "inspecti", "quay.io/me/app:dev")
+
+    def test_two_machines_download_a_layer_once_and_the_last_to_remove_it_frees_the_disk(self, mine: Cluster, world: World) -> None:
+        def used() -> int:
+            summary = json.loads(mine.kubectl("get", "--raw=/api/v1/nodes/node01/proxy/stats/summary"))
+            return summary["node"]["runtime"]["imageFs"]["usedBytes"]
+
+        registries.push(world.layout.add("once", [layer(file("once", bytes(1 << 20)))]), f"{LOCAL}/library/once:1")
+        before = used()
+        mine.typed("controlplane", "crictl pull once:1 & ssh node01 crictl pull once:1 && wait $!")
+        log = world.folder / f"{HUB}:443.log"
+        assert len(eventually(lambda: re.findall(r'GET /v2/library/once/blobs/.*" 200 \d{7}', log.read_text()))) == 1
+        assert used() == before + (1 << 20)
+        mine.on("node01", "crictl", "rmi", "once:1")
+        assert used() == before
+        (kept,) = mine.home.glob(".images/layers/*/fs/once")
+        mine.on("controlplane", "crictl", "rmi", "once:1")
+        eventually(lambda: not kept.exists())
+
+    def test_the_catalogue_stands_in_only_for_a_registry_that_is_out_of_reach(self, mine: Cluster) -> None:
+        run(mine, "absent", "nginx:1.26")
+        assert "docker.io/library/nginx:1.26: not found (manifest unknown)" in event(mine, "absent", "Failed")
+        # With its queue full a server lets further callers wait, as a firewall does.
+        with socket.create_server((SILENT, 443), backlog=0), socket.create_connection((SILENT, 443)):
+            run(mine, "played", "registry.k8s.io/busybox", {"command": ["true"]})
+            assert re.search(r"Provided by the catalogue .*, because registry.k8s.io cannot be reached\.$", event(mine, "played", "Pulled"))
+        # It would refuse now, but is not asked again so soon; except for what has failed before.
+        assert "i/o timeout" in mine.refused("controlplane", "crictl pull registry.k8s.io/other")
+        assert "connection refused" in mine.refused("controlplane", "crictl pull registry.k8s.io/other")
+
+
+class Offline:
+    def test_offline_no_registry_is_asked_and_the_store_comes_before_the_catalogue(self, mine: Cluster, world: World) -> None:
+        mine.on("controlplane", "crictl", "pull", "postgres:16", "nginx:1.27", "odd:1")
+        mine("down", "--purge")
+        log = world.folder / f"{HUB}:443.log"
+        asked = log.read_text()
+        mine.up("--offline", "--workers=0")
+        mine.kubectl.wait("create", "serviceaccount/default")
+        for name, image in {"real": "nginx:1.27", "played": "nginx:1.26", "local": f"{LOCAL}/me/app:dev"}.items():
+            run(mine, name, image)
+        assert event(mine, "real", "Pulled").count("Provided by the image store, because the cluster is offline") == 1
+        assert re.search(r"Provided by the catalogue .*, because the cluster is offline", event(mine, "played", "Pulled"))
+        assert output(mine, "local") == "private\n"
+        assert log.read_text() == asked
+
+
+# pytest runs the tests of the last base first.
+class TestAsRoot(AtTheEnd, ForEveryUser):
+    who, workers = ROOT, 0
+
+
+class TestWithNewuidmap(AtTheEnd, Once, ForEveryUser):
+    who, workers = MANY_IDS, 1
+
+
+class TestWithoutNewuidmap(AtTheEnd, Offline, ForEveryUser):
+    who, workers = ONE_ID, 0
