@@ -204,3 +204,8 @@ def keeps_zero(struct: str, field: str) -> bool:
 
 def keeps_empty_string(struct: str, field: str) -> bool:
     return field in _STRING_KEPT or f"{struct}.{field}" in _POINTERS
+
+
+def keeps_empty_list(struct: str, field: str) -> bool:
+    """Where an absent list gets a default and an empty one is a mistake."""
+    return (struct, field) == ("HPAScalingRules", "policies")

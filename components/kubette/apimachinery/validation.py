@@ -163,7 +163,7 @@ def _is_omitted(name: str, value: Any, field: Schema, owner: Schema) -> bool:
         return not empty_fields.keeps_empty_string(owner.name, name) and field.type in ("string", "time")
     if isinstance(value, bool | int):
         return not empty_fields.keeps_zero(owner.name, name)
-    return field.type in ("array", "map")
+    return field.type in ("array", "map") and not empty_fields.keeps_empty_list(owner.name, name)
 
 
 def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[str]) -> Any:

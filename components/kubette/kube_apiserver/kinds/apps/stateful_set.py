@@ -29,6 +29,7 @@ _IMMUTABLE_TEXT = (
 
 
 class StatefulSetStrategy(workload.WorkloadStrategy):
+    name_check = staticmethod(names.dns1123_label)  # it begins the host names of the pods
     initial_status = {"replicas": 0, "availableReplicas": 0}
     printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
 
@@ -105,6 +106,12 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]
         return [] if go_structs.same(fixed[0], fixed[1], "apps.StatefulSetSpec") else [field_errors.forbidden("spec", _IMMUTABLE_TEXT)]
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        texts = super().warnings(obj, old)
+        if obj["spec"].get("revisionHistoryLimit", 0) < 0:
+            texts.append("spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended")
+        return texts
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         ready = f"{cells.status(obj).get('readyReplicas') or 0}/{cells.spec(obj).get('replicas', 1)}"

@@ -72,6 +72,10 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         errors += _reference(spec.get("scaleTargetRef") or {}, "spec.scaleTargetRef", versioned=True)
         for index, metric in enumerate(spec.get("metrics") or []):
             errors += _metric(metric, child("spec.metrics", index))
+        if low == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or []):
+            errors.append(
+                field_errors.forbidden("spec.metrics", "must specify at least one Object or External metric to support scaling to zero replicas")
+            )
         for name, _ in _DIRECTIONS:
             if (spec.get("behavior") or {}).get(name) is not None:
                 errors += _rules(spec["behavior"][name], f"spec.behavior.{name}")
@@ -140,7 +144,7 @@ def _source(kind: str, source: Object, path: str) -> Errors:
             errors += [field_errors.invalid(child(path, "container"), container, text) for text in names.dns1123_label(container) if container]
         name = source.get("name") or ""
         if not name:
-            errors.append(field_errors.required(child(path, "name"), "must specify a resource name"))
+            errors.insert(0, field_errors.required(child(path, "name"), "must specify a resource name"))
         elif kind == "containerResource":
             errors = resource_validation.container_resource(name, child(path, "name")) + errors
         errors += _target(target, where)
@@ -157,7 +161,7 @@ def _source(kind: str, source: Object, path: str) -> Errors:
     errors += _segment(metric.get("name") or "", child(path, "metric.name"), "must specify a metric name")
     errors += _target(target, where)
     if kind == "pods":
-        if average is None or quantity.parse(average).nanos <= 0:
+        if average is None:
             errors.append(field_errors.required(child(where, "averageValue"), "must specify a positive target averageValue"))
     elif value is None and average is None:
         text = (

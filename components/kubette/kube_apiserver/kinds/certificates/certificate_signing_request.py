@@ -42,7 +42,7 @@ _USAGES = tuple(
 )
 _MINIMUM_EXPIRATION_S = 600
 _SIGNER_LENGTH_MAX = 571
-_PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
+PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
 
 
 class CertificateSigningRequestStrategy(Strategy):
@@ -101,7 +101,7 @@ class CertificateSigningRequestStrategy(Strategy):
         signer = spec.get("signerName") or ""
         if signer == "kubernetes.io/legacy-unknown":
             errors.append(field_errors.invalid("spec.signerName", signer, "the legacy signerName is not allowed via this API version"))
-        errors += _signer(signer, "spec.signerName")
+        errors += signer_name(signer, "spec.signerName")
         seconds = spec.get("expirationSeconds")
         if seconds is not None and seconds < _MINIMUM_EXPIRATION_S:
             text = "may not specify a duration less than 600 seconds (10 minutes)"
@@ -117,7 +117,7 @@ class CertificateSigningRequestStrategy(Strategy):
 
 def _request_problems(request: str) -> list[str]:
     """The first PEM block is the request; text around it is fine."""
-    block = _PEM.search(base64.b64decode(request))
+    block = PEM.search(base64.b64decode(request))
     if block is None or block[1] != b"CERTIFICATE REQUEST":
         return ["PEM block type must be CERTIFICATE REQUEST"]
     from cryptography import x509
@@ -129,7 +129,7 @@ def _request_problems(request: str) -> list[str]:
     return []
 
 
-def _signer(signer: str, path: str) -> Errors:
+def signer_name(signer: str, path: str) -> Errors:
     """`example.com/signer-name`."""
     if not signer:
         return [field_errors.required(path)]

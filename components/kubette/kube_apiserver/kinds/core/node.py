@@ -43,7 +43,7 @@ class NodeStrategy(Strategy):
             pod_defaults.round_up((status or {}).get(name))
         spec = obj.setdefault("spec", {})
         spec.pop("configSource", None)  # no kubelet takes its configuration from the API any more
-        if spec.get("podCIDR") and not spec.get("podCIDRs"):
+        if spec.get("podCIDR") and spec["podCIDR"] not in spec.get("podCIDRs", [])[:1]:  # the older field wins
             spec["podCIDRs"] = [spec["podCIDR"]]
         elif spec.get("podCIDRs"):
             spec["podCIDR"] = spec["podCIDRs"][0]

@@ -91,6 +91,13 @@ class PersistentVolumeStrategy(Strategy):
             errors += immutable(new.get("nodeAffinity"), former.get("nodeAffinity"), "spec.nodeAffinity")
         return errors
 
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        if obj["spec"].get("persistentVolumeReclaimPolicy") != "Recycle":
+            return []
+        return [
+            "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning."
+        ]
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
         claim = spec.get("claimRef")

@@ -77,7 +77,8 @@ def _normalize_sources(spec: Object) -> None:
     """`dataSource` and `dataSourceRef` are two spellings of one field. The older one only knows claims and snapshots, and forgets all else."""
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     if source is not None and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
-        source = spec.pop("dataSource", None) and None
+        source = None
+        del spec["dataSource"]
     if reference is not None and reference.get("namespace"):
         # Sources in other namespaces are alpha upstream, and off.
         spec.pop("dataSourceRef")

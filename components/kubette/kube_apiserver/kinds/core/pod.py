@@ -8,7 +8,7 @@ from kubette.apimachinery import field_errors, go_structs, meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import pod_status_text
+from kubette.kube_apiserver.kinds.core import pod_resize, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import app_armor, container_validation, feature_fields, pod_defaults, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
@@ -112,6 +112,8 @@ class PodStrategy(Strategy):
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         if subresource in ("ephemeralcontainers", "resize", "binding"):
             errors = super().validate_update(obj, old, "status")
+            if subresource == "resize":
+                return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor)
             return errors + (container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else [])
         return super().validate_update(obj, old, subresource)
 

@@ -8,6 +8,7 @@ from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 
 Object = dict[str, Any]
 
+_IMAGE_NAME_LENGTH_MAX = 255
 DEFAULT_MODE = 0o644
 TOKEN_EXPIRATION_S = 3600
 
@@ -53,7 +54,7 @@ def image_tag(image: str) -> str:
     if "@" in image:
         return ""
     name, _, tag = image.rpartition("/")[2].partition(":")
-    return tag or ("latest" if name == name.lower() else "")
+    return tag or ("latest" if name == name.lower() and len(image) <= _IMAGE_NAME_LENGTH_MAX else "")
 
 
 def default_container(container: Object, host_network: bool = False) -> None:

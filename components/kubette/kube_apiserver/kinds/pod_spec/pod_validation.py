@@ -73,6 +73,8 @@ def pod_spec(spec: Object, path: str) -> Errors:
     if deadline is not None and not 1 <= deadline <= field_checks.INT32_MAX:
         errors.append(field_errors.invalid(child(path, "activeDeadlineSeconds"), deadline, names.between(1, field_checks.INT32_MAX)))
     # A negative terminationGracePeriodSeconds is accepted for old clients' sake, with a warning.
+    if "overhead" in spec:
+        errors += resource_validation.of_container({"limits": spec["overhead"]}, set(), child(path, "overhead"))
     return errors + _host_users(spec, path) + _system(spec, path)
 
 

@@ -79,7 +79,7 @@ def _pull_secret_warnings(spec: Object, path: str) -> list[str]:
         where = child(child(path, "imagePullSecrets"), index)
         if not name:
             texts.append(f'{where}.name: invalid empty name ""')
-        elif name in names[:index]:
+        if name in names[:index]:
             texts.append(f'{where}.name: duplicate name "{name}"')
     return texts
 

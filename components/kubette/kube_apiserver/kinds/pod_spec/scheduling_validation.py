@@ -140,7 +140,6 @@ def _label_keys(term: Object, path: str) -> Errors:
 
 def topology_spread(constraints: list[Object], path: str) -> Errors:
     errors: Errors = []
-    seen: set[tuple[Any, Any]] = set()
     for index, constraint in enumerate(constraints):
         where = child(path, index)
         skew = constraint.get("maxSkew") or 0
@@ -148,13 +147,12 @@ def topology_spread(constraints: list[Object], path: str) -> Errors:
             errors.append(field_errors.invalid(child(where, "maxSkew"), skew, "must be greater than zero"))
         if not constraint.get("topologyKey"):
             errors.append(field_errors.required(child(where, "topologyKey"), "can not be empty"))
-        policy = constraint.get("whenUnsatisfiable")
+        policy = constraint.get("whenUnsatisfiable", "")
         if policy not in ("DoNotSchedule", "ScheduleAnyway"):
             errors.append(field_errors.not_supported(child(where, "whenUnsatisfiable"), policy, ("DoNotSchedule", "ScheduleAnyway")))
         pair = (constraint.get("topologyKey"), policy)
-        if pair in seen:
+        if any(pair == (later.get("topologyKey"), later.get("whenUnsatisfiable", "")) for later in constraints[index + 1 :]):
             errors.append(field_errors.duplicate(child(where, "{topologyKey, whenUnsatisfiable}"), f"{{{pair[0]}, {pair[1]}}}"))
-        seen.add(pair)
         minimum = constraint.get("minDomains")
         if minimum is not None:
             if minimum <= 0:

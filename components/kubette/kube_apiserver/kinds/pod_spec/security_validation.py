@@ -140,6 +140,22 @@ def _windows(options: Object | None, path: str) -> Errors:
                 child(path, "gmsaCredentialSpec"), spec, f"gmsaCredentialSpec size must be under {_GMSA_SPEC_LENGTH_MAX // 1024} KiB"
             )
         )
-    if user == "":
-        errors.append(field_errors.invalid(child(path, "runAsUserName"), "", "runAsUserName cannot be an empty string"))
+    if user is not None:
+        errors += [field_errors.invalid(child(path, "runAsUserName"), user, f"runAsUserName{text}") for text in _user_problems(user)]
     return errors
+
+
+def _user_problems(name: str) -> list[str]:
+    """`user` or `domain\\user`."""
+    if not name:
+        return [" cannot be an empty string"]
+    if name.count("\\") > 1:
+        return [" cannot contain more than one backslash"]
+    user, odd = name.rpartition("\\")[2], '"/\\:;|=,+*?<>@[]'
+    problems = {
+        "cannot be empty": not user,
+        "length must not be longer than 104 characters": len(user) > 104,
+        "cannot contain only periods or spaces": user and not user.strip(". "),
+        f"cannot contain the following characters: {odd}": set(user) & set(odd),
+    }
+    return [f"'s User {text}" for text, is_so in problems.items() if is_so]

@@ -30,11 +30,11 @@ _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
 
 
 def gated(spec: str) -> dict[str, tuple[str, ...]]:
-    """`spec` is the path of the claim's spec. Tolerations stay also where there are no taints."""
+    """`spec` is the path of the claim's spec. Upstream keeps tolerations and `distinctAttribute` whatever the gates say."""
     exactly, first = (f"{spec}.devices.requests.{way}" for way in ("exactly", "firstAvailable"))
     return {
         "DRAAdminAccess": (f"{exactly}.adminAccess",),
-        "DRAConsumableCapacity": (f"{exactly}.capacity", f"{first}.capacity", f"{spec}.devices.constraints.distinctAttribute"),
+        "DRAConsumableCapacity": (f"{exactly}.capacity", f"{first}.capacity"),
         "DRADerivedAttributes": (f"{exactly}.derivedAttributes", f"{first}.derivedAttributes"),
         "DRAPrioritizedList": (first,),
     }

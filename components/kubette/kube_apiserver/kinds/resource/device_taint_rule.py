@@ -15,7 +15,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
-_SPEC = struct(deviceSelector=struct(driver=optional(devices.DRIVER), pool=optional(devices.POOL), device=optional(LABEL)), taint=devices.TAINT)
+_SPEC = struct(deviceSelector=struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL)), taint=devices.TAINT)
 
 
 class DeviceTaintRuleStrategy(Strategy):

@@ -35,10 +35,13 @@ _NO_C_NAME = names.regex_error(
 )
 _IDENTIFIER = all_of(bytes_at_most(32), holds(re.compile(_C_NAME).fullmatch, _NO_C_NAME))
 
-DRIVER = required(volume_sources.csi_driver)
 POOL = required(bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)])
 EFFECT = word("NoExecute", "NoSchedule", "None")
 TAINT = struct(key=QUALIFIED_NAME, value=LABEL_VALUE, effect=required(EFFECT))
+
+
+def driver(name: str | None, path: str) -> Errors:
+    return volume_sources.csi_driver(name or "", path)
 
 
 def attribute_name(name: str, path: str) -> Errors:
@@ -49,7 +52,7 @@ def attribute_name(name: str, path: str) -> Errors:
         case [identifier]:
             return _IDENTIFIER(identifier, path)
         case [domain, identifier]:
-            errors = DRIVER(domain, path) if domain else [field_errors.required(path, "the domain must not be empty")]
+            errors = driver(domain, path) if domain else [field_errors.required(path, "the domain must not be empty")]
             return errors + (_IDENTIFIER(identifier, path) if identifier else [field_errors.required(path, "the name must not be empty")])
     return []
 
@@ -74,4 +77,4 @@ def selectors(minor: int) -> Rule:
     return each(struct(cel=required(struct(expression=compiles))), at_most(32))
 
 
-CONFIGURATION = struct(opaque=required(struct(driver=DRIVER, parameters=required(raw_object))))
+CONFIGURATION = struct(opaque=required(struct(driver=driver, parameters=required(raw_object))))

@@ -24,7 +24,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
-_DEVICE = struct(driver=devices.DRIVER, pool=devices.POOL, device=LABEL)
+_DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _NETWORK = struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique()))
 _STATUS = struct(
     reservedFor=each(struct(resource=required(), name=required(), uid=required()), at_most(256), unique("uid")),

@@ -146,7 +146,7 @@ def _request_policy(policy: Object, path: str) -> Errors:
 
 _TRUE = optional(holds(bool, "must be either unset or set to true"))
 _ORIGIN = struct(
-    driver=devices.DRIVER,
+    driver=devices.driver,
     pool=struct(name=devices.POOL, resourceSliceCount=devices.POSITIVE, generation=at_least(0, "must be greater than or equal to zero")),
 )
 _PLACE = struct(

@@ -13,9 +13,8 @@ class CSIStorageCapacityStrategy(Strategy):
         storage_class = obj.get("storageClassName") or ""
         errors = [field_errors.invalid("storageClassName", storage_class, text) for text in names.dns1123_subdomain(storage_class)]
         errors += object_meta.label_selector(obj.get("nodeTopology"), "nodeTopology")
-        for name in ("capacity", "maximumVolumeSize"):
-            if obj.get(name) is not None and quantity.parse(obj[name]).nanos < 0:
-                errors.append(field_errors.invalid(name, obj[name], field_checks.NOT_NEGATIVE))
+        if quantity.parse(obj.get("capacity", "0")).nanos < 0:
+            errors.append(field_errors.invalid("capacity", obj["capacity"], field_checks.NOT_NEGATIVE))
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:

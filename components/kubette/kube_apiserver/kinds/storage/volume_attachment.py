@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -15,17 +16,21 @@ class VolumeAttachmentStrategy(Strategy):
     initial_status = {"attached": False}
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
 
+    def validate(self, obj: Object) -> Errors:
+        """Names are looked at more closely in what is new."""
+        spec = obj.get("spec") or {}
+        errors = super().validate(obj) + volume_sources.csi_driver(spec.get("attacher", ""), "spec.attacher")
+        return errors + rules.struct(source=rules.struct(persistentVolumeName=rules.optional(rules.SUBDOMAIN)))(spec, "spec")
+
     def validate_spec(self, obj: Object) -> Errors:
         spec: dict[str, Any] = obj.get("spec") or {}
-        errors = volume_sources.csi_driver(spec["attacher"], "spec.attacher") if spec.get("attacher") else [field_errors.required("spec.attacher")]
+        errors = [] if spec.get("attacher") else [field_errors.required("spec.attacher")]
         source, node = spec.get("source") or {}, spec.get("nodeName") or ""
         volume, where = source.get("persistentVolumeName"), "spec.source.persistentVolumeName"
         if (volume is None) == (source.get("inlineVolumeSpec") is None):
             errors.append(field_errors.required("spec.source", "must specify exactly one of inlineVolumeSpec and persistentVolumeName"))
         elif volume == "":
             errors.append(field_errors.required(where, "must specify non empty persistentVolumeName"))
-        elif volume is not None:
-            errors += [field_errors.invalid(where, volume, text) for text in names.dns1123_subdomain(volume)]
         return errors + [field_errors.invalid("spec.nodeName", node, text) for text in names.dns1123_subdomain(node)]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:

@@ -1,0 +1,79 @@
+"""Pure: trust bundles: the certificates of authorities, for everybody to read. One that belongs to a signer has that in its name."""
+
+import re
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
+from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.shared.rules import (
+    Errors,
+    bytes_at_most,
+    optional,
+    struct,
+)
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+
+_BYTES_MAX = 1024 * 1024
+
+
+class ClusterTrustBundleStrategy(Strategy):
+    name_check = staticmethod(names.path_segment)
+    allow_unconditional_update = False
+    selectable = ("spec.signerName",)
+    printer_columns = cells.columns("Name", "SignerName")
+
+    def validate_metadata(self, obj: Object) -> Errors:
+        return object_meta.validate(obj, False, lambda name: _name_problems(name, _signer(obj))) + object_meta.unqualified_finalizers(obj)
+
+    def validate_spec(self, obj: Object) -> Errors:
+        return struct(signerName=optional(signer_name), trustBundle=_bundle)(obj.get("spec"), "spec")
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        return immutable(_signer(obj), _signer(old), "spec.signerName")
+
+    def cells(self, obj: Object, now: float) -> list[Any]:
+        return [cells.name(obj), _signer(obj) or "<none>"]
+
+
+def _signer(obj: Object) -> str:
+    return str(cells.spec(obj).get("signerName", ""))
+
+
+def _name_problems(name: str, signer: str) -> list[str]:
+    prefix = signer.replace("/", ":") + ":" if signer else ""
+    if not signer and ":" in name:
+        return ['ClusterTrustBundle without signer name must not have ":" in its name']
+    if not name.startswith(prefix):
+        return [f"ClusterTrustBundle for signerName {signer} must be named with prefix {prefix}"]
+    return names.dns1123_subdomain(name.removeprefix(prefix))
+
+
+def _bundle(bundle: str | None, path: str) -> Errors:
+    return bytes_at_most(_BYTES_MAX)(bundle, path) or [field_errors.invalid(path, "<value omitted>", why) for why in _problems(bundle or "")]
+
+
+def _problems(bundle: str) -> list[str]:
+    blocks = list(PEM.finditer(bundle.encode()))
+    if not blocks:
+        return ["at least one trust anchor must be provided"]
+    places: dict[bytes, list[str]] = {}
+    for index, block in enumerate(blocks):
+        places.setdefault(b"".join(block[0].split()), []).append(str(index))
+    wrong = [f"entry {index} {why}" for index, block in enumerate(blocks) if (why := _why_no_anchor(block))]
+    return wrong or [f"duplicate trust anchor (indices [{' '.join(found)}])" for found in places.values() if len(found) > 1]
+
+
+def _why_no_anchor(block: re.Match[bytes]) -> str:
+    from cryptography import x509
+
+    if block[1] != b"CERTIFICATE":
+        return f"has bad block type: {block[1].decode()}"
+    if b":" in block[0]:
+        return "has PEM block headers"
+    try:
+        extensions = x509.load_pem_x509_certificate(block[0]).extensions
+    except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+        return "does not parse as X.509"
+    return "" if any(isinstance(one.value, x509.BasicConstraints) and one.value.ca for one in extensions) else "does not have the CA bit set"

@@ -1,0 +1,1 @@
+"""Pure: the kinds of the group storagemigration.k8s.io."""
