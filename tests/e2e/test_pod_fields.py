@@ -36,8 +36,12 @@ def test_limits_are_kept_and_changed_while_pods_run(kubectl: Kubectl) -> None:
     assert kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "resized") == "0"
     resize(memory="32Mi")
     kubectl.wait("jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/resized")
-    resize(cpu="1000")
+    node = kubectl.jsonpath("{.spec.nodeName}", "pod", "resized")
+    kubectl.apply(pod("neighbour", {"resources": {"requests": {"cpu": "10m"}}}, nodeName=node))
+    kubectl.wait("condition=Ready", "pod/neighbour")
+    resize(cpu=kubectl.jsonpath("{.status.allocatable.cpu}", "node", node))  # more than that the API server refuses
     kubectl.wait("condition=PodResizePending", "pod/resized")
+    resize(cpu="150m")
 
     kubectl.wait("jsonpath={.status.reason}=Evicted", "pod/writer")
     assert kubectl.jsonpath("{.status.message}", "pod", "writer") == 'Usage of EmptyDir volume "cache" exceeds the limit "1Mi". '

@@ -208,6 +208,8 @@ _ACCESS = (
     _row("certificates.k8s.io/v1", "CertificateSigningRequest", "certificatesigningrequests", "csr", cluster=True, status=True, sub=(
         Subresource("approval"),
     )),
+    _row("certificates.k8s.io/v1", "ClusterTrustBundle", "clustertrustbundles", cluster=True, releases=(37, 99)),
+    _row("certificates.k8s.io/v1", "PodCertificateRequest", "podcertificaterequests", status=True, releases=(37, 99)),
     _row("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "clusterrolebindings", cluster=True),
     _row("rbac.authorization.k8s.io/v1", "ClusterRole", "clusterroles", cluster=True),
     _row("rbac.authorization.k8s.io/v1", "RoleBinding", "rolebindings"),
@@ -302,6 +304,7 @@ _OTHERS = (
     _row("storage.k8s.io/v1", "StorageClass", "storageclasses", "sc", cluster=True),
     _row("storage.k8s.io/v1", "VolumeAttachment", "volumeattachments", cluster=True, status=True),
     _row("storage.k8s.io/v1", "VolumeAttributesClass", "volumeattributesclasses", "vac", cluster=True, releases=(34, 99)),
+    _row("storagemigration.k8s.io/v1", "StorageVersionMigration", "storageversionmigrations", cluster=True, status=True, releases=(37, 99)),
 )
 
 KINDS: tuple[Kind, ...] = (*_CORE, *_WORKLOADS, *_ACCESS, *_OTHERS)
@@ -353,6 +356,7 @@ GROUP_PRIORITY_MINIMUM: dict[str, int] = {
     "discovery.k8s.io": 16200,
     "resource.k8s.io": 16200,
     "flowcontrol.apiserver.k8s.io": 16100,
+    "storagemigration.k8s.io": 15800,
 }
 VERSION_PRIORITY: dict[tuple[str, str], int] = {
     ("", "v1"): 1,

@@ -68,12 +68,8 @@ def _operate(doc: Any, operation: dict[str, Any]) -> Any:
         case "copy":
             return _add(doc, path, copy(_get(doc, str(operation.get("from")), "copy")), "copy")
         case "test":
-            try:
-                found = _get(doc, path, "test")
-            except PatchError:
-                if operation.get("value") is None:
-                    return doc
-                raise
+            holder, key = _find(doc, path, "test") if path else ({"": doc}, "")
+            found = holder[_index(holder, key, "test")] if isinstance(holder, list) else holder.get(key)
             if found != operation.get("value") or isinstance(found, bool) != isinstance(operation.get("value"), bool):
                 raise PatchError(f"testing value {path} failed: test failed")
             return doc
@@ -120,8 +116,8 @@ def _find(doc: Any, path: str, op: str) -> tuple[Any, str]:
     except PatchError:
         holder = None
     if not isinstance(holder, dict | list):
-        shown = f'"{path}"' if op in ("add", "remove") else path
-        raise PatchError(f"{op} operation does not apply: doc is missing path: {shown}: missing value")
+        who, shown = "is" if op == "test" else "doc is", f'"{path}"' if op in ("add", "remove") else path
+        raise PatchError(f"{op} operation does not apply: {who} missing path: {shown}: missing value")
     return holder, _tokens(path, op)[-1]
 
 

@@ -83,7 +83,7 @@ def parse(text: Any) -> Quantity:
     text = str(text)
     matched = _QUANTITY.fullmatch(text)
     if matched is None or not (matched[2] or matched[3]):
-        if re.fullmatch(r"[+-]?[0-9.]+[A-Za-z]+", text) and text.count(".") <= 1:
+        if re.fullmatch(r"[+-]?[0-9.]+[eEinumkKMGTP]+[-+]?[0-9]*", text) and text.count(".") <= 1:
             raise ValueError("unable to parse quantity's suffix")
         raise ValueError(FORMAT_ERROR)
     sign, whole, fraction, suffix = matched[1], matched[2] or "", matched[3] or "", matched[4] or ""

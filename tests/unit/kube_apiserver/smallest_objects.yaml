@@ -43,6 +43,9 @@
 - {apiVersion: resource.k8s.io/v1, kind: ResourceClaim, spec: {devices: {requests: [{name: a, exactly: {deviceClassName: a}}]}}}
 - {apiVersion: resource.k8s.io/v1, kind: ResourceClaimTemplate, spec: {spec: {}}}
 - {apiVersion: resource.k8s.io/v1, kind: ResourceSlice, spec: {driver: a.example.com, nodeName: a, pool: {name: a, resourceSliceCount: 1}}}
+- {apiVersion: certificates.k8s.io/v1, kind: ClusterTrustBundle, spec: {trustBundle: "-----BEGIN CERTIFICATE-----\nMIHZMIGMoAMCAQICAQEwBQYDK2VwMAwxCjAIBgNVBAMMAWEwHhcNMjYwMTAxMDAw\nMDAwWhcNMjYwMTAyMDAwMDAwWjAMMQowCAYDVQQDDAFhMCowBQYDK2VwAyEA2WEE\n7HukhG+MT3gU2goC7xhXcDrbwpqtfhwvyznNcvOjEzARMA8GA1UdEwEB/wQFMAMB\nAf8wBQYDK2VwA0EA5jjcs8i3aHaoJbXOjhiJOcQ9/sl6SjO96NKlSDngDTc+4/39\neoYR0r0b580g1GaEhWlTO2LQhBQee/QPfeRtDg==\n-----END CERTIFICATE-----\n"}}
+- {apiVersion: certificates.k8s.io/v1, kind: PodCertificateRequest, spec: {signerName: example.com/a, podName: a, podUID: a, serviceAccountName: a, serviceAccountUID: a, nodeName: a, nodeUID: a, stubPKCS10Request: MH8wMwIBADAAMCowBQYDK2VwAyEA2WEE7HukhG+MT3gU2goC7xhXcDrbwpqtfhwvyznNcvOgADAFBgMrZXADQQAyBvSxoyyJFSIPy5AzXD6NUjFMjUu/GYUlkHi+l2a4V8IWTMcLjAfvRA+0IZRfHstB6/ooFdlTMtKx6x6wWEMI}}
+- {apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration, spec: {resource: {resource: secrets}}}
 - {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, value: 1}
 - {apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: a.example.com}}
 - {apiVersion: storage.k8s.io/v1, kind: CSINode, spec: {drivers: [{name: a.example.com, nodeID: a}]}}

@@ -1,6 +1,6 @@
 """Devices that others use may be claimed only in a namespace that is labelled for it.
 
-Upstream does this in the validation of claims, so it has no name and cannot be switched off. Here validation reads no other objects.
+Upstream does this in the validation of claims, so it cannot be switched off. Here validation reads no other objects.
 """
 
 from typing import Any
@@ -12,6 +12,8 @@ LABEL = "resource.kubernetes.io/admin-access"
 
 
 class DeviceAdminAccess(Plugin):
+    name = "DeviceAdminAccess"
+
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
 

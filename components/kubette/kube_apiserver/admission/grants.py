@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from kubette.api.kinds import Kind
+from kubette.apimachinery import meta
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
@@ -97,6 +98,14 @@ class OwnerReferencesPermissionEnforcement(Plugin):
                         raise forbidden(attrs, f"{why}: {decision.reason}, <nil>")
 
 
+async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, signer: str) -> bool:
+    """On this signer, or on all of its domain."""
+    for name in (signer, signer.split("/")[0] + "/*"):
+        if (await authorizer.authorize(AuthzAttributes(attrs.user, verb, _CERTIFICATES, "*", "signers", name=name))).allowed:
+            return True
+    return False
+
+
 class _OfSigner(Plugin):
     """Who writes a subresource of a signing request needs a verb on its signer."""
 
@@ -111,11 +120,8 @@ class _OfSigner(Plugin):
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.old_object is not None
         signer = attrs.old_object["spec"].get("signerName", "")
-        for name in (signer, signer.split("/")[0] + "/*"):
-            question = AuthzAttributes(attrs.user, self.verb, _CERTIFICATES, "*", "signers", name=name)
-            if (await self._authorizer.authorize(question)).allowed:
-                return
-        raise forbidden(attrs, f'user not permitted to {self.verb} requests with signerName "{signer}"')
+        if not await _may(self._authorizer, attrs, self.verb, signer):
+            raise forbidden(attrs, f'user not permitted to {self.verb} requests with signerName "{signer}"')
 
 
 class CertificateApproval(_OfSigner):
@@ -131,6 +137,31 @@ class CertificateSigning(_OfSigner):
         new, old = ((one or {}).get("status") or {} for one in (attrs.object, attrs.old_object))
         if new.get("certificate") != old.get("certificate"):
             await super().validate(attrs)
+
+
+class PodCertificateSigning(_OfSigner):
+    """Upstream asks this in the validation of the status, so it is always on."""
+
+    name = "PodCertificateSigning"
+    verb = "sign"
+
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return attrs.resource == "podcertificaterequests" and (attrs.group, attrs.subresource) == (_CERTIFICATES, "status")
+
+
+class ClusterTrustBundleAttest(_OfSigner):
+    name = "ClusterTrustBundleAttest"
+    verb = "attest"
+
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return attrs.resource == "clustertrustbundles" and attrs.group == _CERTIFICATES and attrs.object is not None
+
+    async def validate(self, attrs: AdmissionAttributes) -> None:
+        """The garbage collector, which changes owners and finalizers, attests nothing."""
+        new, old = ((one.get("spec", {}), meta.labels(one), meta.annotations(one)) for one in (attrs.object or {}, attrs.old_object or {}))
+        signer = new[0].get("signerName")
+        if signer and new != old and not await _may(self._authorizer, attrs, self.verb, signer):
+            raise forbidden(attrs, f'user not permitted to attest for signerName "{signer}"')
 
 
 class CertificateSubjectRestriction(Plugin):

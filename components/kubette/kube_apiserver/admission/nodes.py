@@ -86,6 +86,9 @@ class NodeRestriction(Plugin):
                 await self._token(attrs, node)
             case ("coordination.k8s.io", "leases", _):
                 self._lease(attrs, node)
+            case ("resource.k8s.io", "resourceslices", _):
+                if (attrs.old_object or attrs.object or {}).get("spec", {}).get("nodeName") != node:
+                    raise forbidden(attrs, f"can only {attrs.operation.lower()} ResourceSlice with the same NodeName as the requesting node")
 
     async def _pod(self, attrs: AdmissionAttributes, node: str) -> None:
         if attrs.operation is Operation.create:

@@ -8,14 +8,17 @@ from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver.admission import configuration, optional
+from kubette.kube_apiserver.admission import configuration, optional, pod_resize
+from kubette.kube_apiserver.admission.device_admin_access import DeviceAdminAccess
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import (
     CertificateApproval,
     CertificateSigning,
     CertificateSubjectRestriction,
+    ClusterTrustBundleAttest,
     EscalationCheck,
     OwnerReferencesPermissionEnforcement,
+    PodCertificateSigning,
 )
 from kubette.kube_apiserver.admission.ingresses import DefaultIngressClass
 from kubette.kube_apiserver.admission.interfaces import Chain, Ensure, Lister, Plugin, Writer
@@ -53,7 +56,10 @@ OFF_BY_DEFAULT = frozenset(
 REMOVED = frozenset({"Initializers"})
 # On by default upstream, and in many command lines. What they are about, an object of these kinds, cannot be made here.
 WITHOUT_KINDS = {
-    "ClusterTrustBundleAttest": "ClusterTrustBundles",
+    "JobValidation": "Workloads",
+    "NodeDeclaredFeatureValidator": "declared features of nodes",
+    "PodGroupProtection": "PodGroups",
+    "PodGroupWorkloadExists": "PodGroups",
 }
 
 
@@ -103,10 +109,12 @@ def build(
         "RuntimeClass": lambda: RuntimeClass(lister),
         "CertificateApproval": lambda: CertificateApproval(authorizer),
         "CertificateSigning": lambda: CertificateSigning(authorizer),
+        "ClusterTrustBundleAttest": lambda: ClusterTrustBundleAttest(authorizer),
         "CertificateSubjectRestriction": CertificateSubjectRestriction,
         "DefaultIngressClass": lambda: DefaultIngressClass(lister),
         "PodTopologyLabels": lambda: PodTopologyLabels(lister),
         "DenyServiceExternalIPs": optional.DenyServiceExternalIPs,
+        "PodResizeValidator": lambda: pod_resize.PodResizeValidator(lister),
         "MutatingAdmissionPolicy": lambda: MutatingAdmissionPolicy(catalogue, lister, authorizer, registry),
         "MutatingAdmissionWebhook": lambda: MutatingAdmissionWebhook(means, documents.get("MutatingAdmissionWebhook")),
         "ValidatingAdmissionPolicy": lambda: ValidatingAdmissionPolicy(catalogue, lister, authorizer, registry),
@@ -117,7 +125,14 @@ def build(
     off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
-    chain = [ParamAccess(catalogue, lister, authorizer), *(make() for name, make in known.items() if name not in off)]
+    if release_minor < pod_resize.SINCE_MINOR:
+        off.add("PodResizeValidator")
+    chain = [
+        DeviceAdminAccess(lister),
+        PodCertificateSigning(authorizer),
+        ParamAccess(catalogue, lister, authorizer),
+        *(make() for name, make in known.items() if name not in off),
+    ]
     # Not an option upstream either: where RBAC decides, nobody may grant more than he has. Before the quota, which takes what it allows.
     return Chain([EscalationCheck(rbac, authorizer), *chain] if rbac is not None else chain)
 

@@ -63,11 +63,12 @@ def flow_schemas() -> list[Object]:
     ]
 
 
-def found_status(schema: Object, now: str) -> Object:
-    """Of a schema whose priority level exists."""
+def dangling(schema: Object, now: str, *, is_found: bool) -> Object:
+    """The condition that says whether a schema's priority level exists."""
     level = schema["spec"]["priorityLevelConfiguration"]["name"]
-    message = f'This FlowSchema references the PriorityLevelConfiguration object named "{level}" and it exists'
-    return {"conditions": [{"type": "Dangling", "status": "False", "lastTransitionTime": now, "reason": "Found", "message": message}]}
+    status, reason, finding = ("False", "Found", "and it exists") if is_found else ("True", "NotFound", "but there is no such object")
+    message = f'This FlowSchema references the PriorityLevelConfiguration object named "{level}" {finding}'
+    return {"type": "Dangling", "status": status, "lastTransitionTime": now, "reason": reason, "message": message}
 
 
 def _object(kind: str, name: str, spec: Object) -> Object:

@@ -11,7 +11,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver.auth import default_roles
-from kubette.kube_apiserver.bootstrap import flow_control, objects
+from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, objects
 from kubette.kube_apiserver.bootstrap.kubernetes_service import KubernetesService
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.master_leases import REFRESH_S
@@ -75,17 +75,19 @@ class PostStart:
     def start(self, scope: Scope, port: int) -> None:
         """Begin; the order of the table is the order of the first attempts, since later ones need the namespaces."""
         self._service = KubernetesService(self._config, self._loopback, self._client, port)
-        scope.start(self._run(), "post-start-hooks")
+        scope.start(self._run(scope), "post-start-hooks")
         scope.start(self._keep("start-system-namespaces-controller", NAMESPACES_PERIOD_S), "system-namespaces")
         if "bootstrap-controller" in self._hooks:
             scope.start(self._keep("bootstrap-controller", REFRESH_S), "kubernetes-service")
 
-    async def _run(self) -> None:
+    async def _run(self, scope: Scope) -> None:
         while len(self._done) < len(self._hooks):
             for name, hook in self._hooks.items():
                 if name not in self._done and await self._attempt(name, hook):
                     self._done.add(name)
             await asyncio.sleep(RETRY_S if len(self._done) < len(self._hooks) else 0)
+        for resource in dangling_flow_schemas.RESOURCES:
+            scope.start(dangling_flow_schemas.follow(self._core, resource), f"dangling-{resource}")
 
     async def _keep(self, name: str, period_s: float) -> None:
         while True:
@@ -119,7 +121,8 @@ class PostStart:
         await _together(self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels())
         now = self._core.now()
         await _together(
-            self._ensure_with_status(group, "flowschemas", one, flow_control.found_status(one, now)) for one in flow_control.flow_schemas()
+            self._ensure_with_status(group, "flowschemas", one, {"conditions": [flow_control.dangling(one, now, is_found=True)]})
+            for one in flow_control.flow_schemas()
         )
 
     async def _ensure(self, group: str, resource: str, wanted: dict[str, Any]) -> None:
@@ -185,4 +188,10 @@ class PostStart:
 
     async def _kubernetes(self) -> None:
         assert self._service is not None
-        await self._service.reconcile()
+        try:
+            await self._service.reconcile()
+        except ApiError as error:
+            if error.reason != "Invalid":
+                raise
+            # An address that may not be an endpoint, as one of loopback: trying again does not help, and the server is of use without.
+            log.error("Failed to sync the kubernetes service", err=error)

@@ -333,11 +333,20 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
 
 def test_flags_and_releases_say_which_plugins_are_on() -> None:
     assert [plugin.name for plugin in build().plugins] == [
+        "DeviceAdminAccess",
+        "PodCertificateSigning",
         "ParamAccess",
         *("NamespaceLifecycle", "LimitRanger", "ServiceAccount", "TaintNodesByCondition", "PodSecurity", "Priority", "DefaultTolerationSeconds"),
         *("DefaultStorageClass", "StorageObjectInUseProtection", "PersistentVolumeClaimResize", "RuntimeClass", "CertificateApproval"),
-        *("CertificateSigning", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels"),
-        *("MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook", "ResourceQuota"),
+        *("CertificateSigning", "ClusterTrustBundleAttest", "CertificateSubjectRestriction", "DefaultIngressClass", "PodTopologyLabels"),
+        *(
+            "PodResizeValidator",
+            "MutatingAdmissionPolicy",
+            "MutatingAdmissionWebhook",
+            "ValidatingAdmissionPolicy",
+            "ValidatingAdmissionWebhook",
+            "ResourceQuota",
+        ),
     ]
     changed = {plugin.name for plugin in build("--enable-admission-plugins=NodeRestriction", "--disable-admission-plugins=PodSecurity").plugins}
     assert "NodeRestriction" in changed
