@@ -36,7 +36,7 @@ def _static_pods(path: Path) -> Any:
 
 def _scheduler(path: Path) -> Any:
     options = scheduler_config.flag_set().parse([f"--config={path}"])
-    return scheduler_config.scheduler_names(options), options.leader_elect
+    return list(scheduler_config.load(options).policies), options.leader_elect
 
 
 def _proxy(path: Path) -> Any:

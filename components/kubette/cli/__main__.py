@@ -25,6 +25,7 @@ COMMANDS = {
     "doctor": "Find what is wrong with a cluster, and say what to do",
     "lab": "Exercises on a running cluster: lab list|start|hint|check|solve|reset [NAME]",
     "trace": "What happened to a pod, step by step: trace pod/NAME",
+    "why": "Which nodes refuse a pod, and how the others are scored: why pod/NAME",
     "kubeconfig": "Print the administrator's kubeconfig, or its path",
     "list": "List the clusters",
     "versions": "List the Kubernetes releases a cluster can be of: versions [LINE]",

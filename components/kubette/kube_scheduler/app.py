@@ -1,44 +1,41 @@
-"""Wires the process: the secure port, leader election, and while leading one loop per profile on shared informers."""
+"""Wires the process: the secure port, leader election, and while leading one loop for all profiles."""
 
 import socket
 from typing import Any
 
-from kubette.api import releases
 from kubette.client import elected
 from kubette.client.events import NewRecorder
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import metrics, version
+from kubette.component_base import metrics
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_scheduler import config
+from kubette.kube_scheduler import config, extenders
+from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.metrics import Metrics
-from kubette.kube_scheduler.plugins import default_profile
-from kubette.kube_scheduler.scheduler import Scheduler
+from kubette.kube_scheduler.scheduler import WRITES_MAX, Scheduler
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 
 async def serve(options: Any) -> None:
     """The whole life of the process."""
-    names = config.scheduler_names(options)
+    settings = config.load(options)
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
-        await _schedule(client, names, Metrics(registry), features)
+        await schedule(client, settings, Metrics(registry))
 
     await elected.serve(options, "kube-scheduler", work)
 
 
-async def _schedule(client: Client, names: list[str], instruments: Metrics, features: FeatureGates) -> None:
-    async with Scope() as scope:
+async def schedule(client: Client, settings: config.Config, instruments: Metrics) -> None:
+    async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
-        schedulers = []
-        for name in names:
-            recorder = NewRecorder(client, name, f"{name}-{socket.gethostname()}")
-            profile = default_profile.profile(releases.parse(version.git_version()), features)
-            schedulers.append(Scheduler(client, factory, recorder, profile, name, SYSTEM_CLOCK, instruments))
-            scope.start(recorder.run(), f"events of {name}")
+        recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
+        scheduler = Scheduler(client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments)
+        for name, recorder in recorders.items():
+            for _ in range(WRITES_MAX):  # an event for each binding: fewer senders would fall behind, and drop some
+                scope.start(recorder.run(), f"events of {name}")
         factory.start(scope)
         await factory.wait_synced()
-        for scheduler in schedulers:
-            scope.start(scheduler.run(), "scheduler")
+        scope.start(scheduler.run(), "scheduler")
         await scope.wait()

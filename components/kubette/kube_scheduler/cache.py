@@ -6,7 +6,7 @@ A pod is *assumed* on its node from the decision until the watch confirms the bi
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import NodeInfo, Object, is_terminal
+from kubette.kube_scheduler.node_info import NodeInfo, Object, Observer, is_terminal
 
 
 @dataclass(slots=True)
@@ -17,9 +17,25 @@ class Cache:
     _homeless: dict[str, dict[str, Object]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
     _places: dict[str, str] = field(default_factory=dict)  # pod key -> node
     _assumed: set[str] = field(default_factory=set)
+    _ordered: list[NodeInfo] | None = None
+    _observer: Observer | None = None
 
     def nodes(self) -> list[NodeInfo]:
-        return [self._nodes[name] for name in sorted(self._nodes)]
+        if self._ordered is None:
+            self._ordered = [self._nodes[name] for name in sorted(self._nodes)]
+        return self._ordered
+
+    def node(self, name: str) -> NodeInfo | None:
+        return self._nodes.get(name)
+
+    def observe(self, observer: Observer) -> None:
+        """Tell it of all that is here, and of each change from now on."""
+        self._observer = observer
+        for info in self._nodes.values():
+            info.observer = observer
+            observer.node_set(info)
+            for pod in info.pods.values():
+                observer.pod_counted(info, pod, 1)
 
     def set_node(self, node: Object) -> None:
         name = node["metadata"]["name"]
@@ -27,20 +43,27 @@ class Cache:
         if info is not None:
             info.set_node(node)
             return
-        info = self._nodes[name] = NodeInfo(node)
+        info = self._nodes[name] = NodeInfo(node, observer=self._observer)
+        self._ordered = None
         for pod in self._homeless.pop(name, {}).values():
             info.add_pod(pod)
 
     def remove_node(self, name: str) -> None:
         info = self._nodes.pop(name, None)
-        if info is not None and info.pods:
+        if info is None:
+            return
+        self._ordered = None
+        if self._observer is not None:
+            self._observer.node_removed(info)
+        if info.pods:
             self._homeless[name] = dict(info.pods)
 
     def set_pod(self, pod: Object) -> None:
         """A pod that is bound, as the API server has it."""
         key, node = key_of(pod), pod["spec"]["nodeName"]
         self._assumed.discard(key)
-        self.remove_pod(key)
+        if is_terminal(pod) or self._places.get(key) != node:
+            self.remove_pod(key)
         if not is_terminal(pod):
             self._place(pod, key, node)
 
@@ -60,7 +83,8 @@ class Cache:
         info = self._nodes.get(node)
         if info is not None and key in info.pods:
             info.remove_pod(info.pods[key])
-        self._homeless.get(node, {}).pop(key, None)
+        if self._homeless.get(node, {}).pop(key, None) and not self._homeless[node]:
+            del self._homeless[node]
 
     def assume_pod(self, pod: Object, node: str) -> None:
         key = key_of(pod)

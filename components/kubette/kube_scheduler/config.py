@@ -1,15 +1,22 @@
 """The flags of kube-scheduler and its KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1)."""
 
+from dataclasses import dataclass
 from typing import Any
 
+from kubette.api import releases
 from kubette.client.elected import add_leader_election_flags, add_serving_flags
-from kubette.component_base import config_file, feature_gates, version
+from kubette.component_base import config_file, feature_gates, logs, version
 from kubette.component_base.config_file import ConfigFileError
-from kubette.component_base.flags import FlagSet, parse_duration
+from kubette.component_base.config_shape import ShapeError, decode
+from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
+from kubette.kube_scheduler import config_fields, own_plugins, profiles, queue
+from kubette.kube_scheduler.node_info import Object
+from kubette.kube_scheduler.plugins.node_resources import RATIO
+
+log = logs.logger(__name__)
 
 PORT = 10259
-DEFAULT_SCHEDULER = "default-scheduler"
 _API_VERSION = "kubescheduler.config.k8s.io/v1"
 
 # Field of the configuration file -> option it sets.
@@ -39,44 +46,102 @@ def flag_set() -> FlagSet:
     return flags
 
 
-def scheduler_names(options: Any) -> list[str]:
-    """Reads --config into `options` and answers the profiles' names. Raises StartupError in upstream's words."""
-    if not options.config:
-        return [DEFAULT_SCHEDULER]
+@dataclass(frozen=True, slots=True)
+class Config:
+    policies: dict[str, profiles.Policy]  # by scheduler name
+    extenders: list[Object]
+    initial_backoff_s: float
+    max_backoff_s: float
+    writes_per_s: float  # 0: no limit
+    writes_burst: int
+
+
+def load(options: Any) -> Config:
+    """Reads --config, and puts into `options` what it says of the connection and the election. Raises StartupError."""
     try:
-        document = config_file.read_document(options.config, strict=True)
+        document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else {}
+        found = _of_document(document, feature_gates.FeatureGates(version.git_version(), options.feature_gates))
+    except ShapeError as error:
+        raise StartupError(str(error)) from None
+    options.kubeconfig = document.get("clientConnection", {}).get("kubeconfig") or options.kubeconfig
+    for field, value in document.get("leaderElection", {}).items():
+        if _LEADER_ELECTION[field].replace("_", "-") not in options.changed:
+            setattr(options, _LEADER_ELECTION[field], value)
+    return found
+
+
+def _read(path: str) -> Object:
+    try:
+        document = config_file.read_document(path, strict=True)
     except ConfigFileError as error:
         raise StartupError(str(error)) from error
     if not isinstance(document, dict) or document.get("kind") != "KubeSchedulerConfiguration":
         raise StartupError(f"couldn't decode as KubeSchedulerConfiguration, got {document.get('kind') if isinstance(document, dict) else document!r}")
     if document.get("apiVersion") != _API_VERSION:
         raise StartupError(f'no kind "KubeSchedulerConfiguration" is registered for version "{document.get("apiVersion")}"')
-    return _read(document, options)
+    return document
 
 
-def _read(document: dict[str, Any], options: Any) -> list[str]:
-    known = {"apiVersion", "kind", "clientConnection", "leaderElection", "profiles"}
-    for field in document:
-        if field not in known:
-            raise StartupError(f'strict decoding error: unknown field "{field}"')
-    connection = document.get("clientConnection") or {}
-    for field in connection:
-        if field not in ("kubeconfig",):
-            raise StartupError(f'strict decoding error: unknown field "clientConnection.{field}"')
-    options.kubeconfig = connection.get("kubeconfig") or options.kubeconfig
-    for field, value in (document.get("leaderElection") or {}).items():
-        if field not in _LEADER_ELECTION:
-            raise StartupError(f'strict decoding error: unknown field "leaderElection.{field}"')
-        option = _LEADER_ELECTION[field]
-        if option.replace("_", "-") not in options.changed:
-            is_time = isinstance(value, str) and field in ("leaseDuration", "renewDeadline", "retryPeriod")
-            setattr(options, option, parse_duration(value) if is_time else value)
-    names = []
-    for profile in document.get("profiles") or [{}]:
-        for field in profile:
-            if field != "schedulerName":
-                raise StartupError(f'strict decoding error: unknown field "profiles[0].{field}"')
-        names.append(profile.get("schedulerName") or DEFAULT_SCHEDULER)
-    if len(set(names)) != len(names):
-        raise StartupError(f"profiles[{len(names) - 1}].schedulerName: Duplicate value: {names[-1]!r}")
-    return names
+def _of_document(document: Object, features: feature_gates.FeatureGates) -> Config:
+    connection, extenders = document.get("clientConnection", {}), document.get("extenders", [])
+    _note_without_effect(document | connection)
+    _check_extenders(extenders)
+    initial_s, max_s = document.get("podInitialBackoffSeconds", queue.INITIAL_BACKOFF_S), document.get("podMaxBackoffSeconds", queue.MAX_BACKOFF_S)
+    if max_s < initial_s:
+        raise ShapeError(f"podMaxBackoffSeconds: Invalid value: {max_s:g}: must be greater than or equal to PodInitialBackoffSeconds")
+    ignored = [one["name"] for extender in extenders for one in extender.get("managedResources", ()) if one.get("ignoredByScheduler")]
+    policies = {}
+    for index, given in enumerate(document.get("profiles") or [{}]):
+        name = given.get("schedulerName") or profiles.DEFAULT_SCHEDULER
+        if name in policies:
+            raise ShapeError(f'profiles[{index}].schedulerName: Duplicate value: "{name}"')
+        arguments = _arguments(given.get("pluginConfig", []), f"profiles[{index}].pluginConfig")
+        if ignored:
+            arguments.setdefault("NodeResourcesFit", {})["ignoredResources"] = ignored
+        entry = {"percentageOfNodesToScore": document.get("percentageOfNodesToScore"), **given}
+        entry["pluginConfig"] = [{"name": plugin, "args": args} for plugin, args in arguments.items()]
+        try:
+            policies[name] = profiles.build(entry, releases.parse(version.git_version()), features, own_plugins.load)
+        except profiles.ProfileError as error:
+            raise StartupError(f"initializing profiles: creating profile for scheduler name {name}: {error}") from None
+    return Config(policies, extenders, initial_s, max_s, max(0, connection.get("qps", 0)), connection.get("burst") or 100)
+
+
+def _check_extenders(extenders: list[Object]) -> None:
+    for index, extender in enumerate(extenders):
+        if extender.get("prioritizeVerb") and not extender.get("weight"):
+            raise ShapeError(f"extenders[{index}].weight: Invalid value: 0: must have a positive weight applied to it")
+    if (binders := sum(bool(one.get("bindVerb")) for one in extenders)) > 1:
+        raise ShapeError(f'extenders: Invalid value: "found {binders} extenders implementing bind": only one extender can implement bind')
+
+
+def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
+    found: dict[str, Object] = {}
+    for index, entry in enumerate(entries):
+        name, args = entry["name"], entry.get("args", {})
+        if name in found:
+            raise ShapeError(f'{path}[{index}]: Duplicate value: "{name}"')
+        if name in config_fields.ARGUMENTS:
+            at = f"{path}[{index}].args"
+            args = decode(args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at)
+            _check_arguments(args, at)
+            _note_without_effect(args)
+        found[name] = args
+    return found
+
+
+def _check_arguments(args: Object, path: str) -> None:
+    if args.get("defaultConstraints") and args.get("defaultingType") != "List":
+        raise ShapeError(f'{path}.defaultingType: Invalid value: "System": when .defaultConstraints are not empty')
+    if (strategy := args.get("scoringStrategy", {})).get("type") == RATIO:
+        points = [one.get("utilization", 0) for one in strategy.get("requestedToCapacityRatio", {}).get("shape", ())]
+        if not points:
+            raise ShapeError(f"{path}.scoringStrategy.shape: Required value: at least one point must be specified")
+        if points != sorted(set(points)):
+            raise ShapeError(f"{path}.scoringStrategy.shape: Invalid value: {points}: utilization values must be sorted in increasing order")
+
+
+def _note_without_effect(fields: Object) -> None:
+    for name, reason in config_fields.WITHOUT_EFFECT.items():
+        if fields.get(name):
+            log.info("A field of the configuration has no effect here", field=name, reason=reason)

@@ -1,15 +1,18 @@
 """Pure: the scheduling framework: plugins filter nodes, score the rest, and their words explain a refusal.
 
 Counterpart upstream: pkg/scheduler/framework. A plugin's `pre_filter` and `pre_score` compute once per pod what every node needs.
+`Profile` asks them node by node, as upstream defines it; `arrays/` gives the same answers for all nodes at once.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any
 
+from kubette.apimachinery.selectors import Selector
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 MAX_SCORE = 100
+SKIP: Any = object()  # from `pre_filter` or `pre_score`: the plugin has nothing to say about this pod
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,6 +22,9 @@ class Rejection:
     reasons: tuple[str, ...]
     resolvable: bool
     plugin: str = ""
+
+    def by(self, plugin: str) -> "Rejection":
+        return Rejection(self.reasons, self.resolvable, plugin)
 
 
 def unschedulable(*reasons: str) -> Rejection:
@@ -45,28 +51,38 @@ class Snapshot:
     nodes: Sequence[NodeInfo]
     namespace_labels: dict[str, dict[str, str]] = field(default_factory=dict)
     # Selectors of the services and controllers that own a pod: what "replicas of the same thing" means for default spreading.
-    default_selector: Callable[[Object], Callable[[dict[str, str]], bool] | None] = lambda _pod: None
+    default_selector: Callable[[Object], Selector] = lambda _pod: Selector()
     storage: Storage = field(default_factory=Storage)
 
 
-class FilterPlugin(Protocol):
-    name: str
+class Plugin:
+    """Filters if it overrides `pre_filter` or `filter`, scores if it overrides `score`. `args` are those of its `pluginConfig`."""
+
+    def __init__(self, args: Object | None = None) -> None:
+        kind = type(self)
+        self.name, self.args = kind.__name__, args or {}
+        self.is_filter = (kind.pre_filter, kind.filter) != (Plugin.pre_filter, Plugin.filter)
+        self.is_scorer = kind.score is not Plugin.score
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
-        """What `filter` needs about the pod; a Rejection refuses the pod on every node."""
+        """The `state` of `filter`, or SKIP; a Rejection refuses the pod on every node."""
 
-    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None: ...
-
-
-class ScorePlugin(Protocol):
-    name: str
+    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None:
+        return None
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
-        """What `score` needs; None skips the plugin for this pod."""
+        """The `state` of `score`, or SKIP. `nodes` are those that fit."""
 
-    def score(self, state: Any, pod: Object, node: NodeInfo) -> int: ...
+    def score(self, state: Any, pod: Object, node: NodeInfo) -> int:
+        return 0
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]: ...
+    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+        """By node name, from 0 to MAX_SCORE."""
+        return scores
+
+
+class SchedulingError(Exception):
+    """A plugin or an extender failed: nothing is known about the pod, which is tried again."""
 
 
 @dataclass(slots=True)
@@ -99,58 +115,68 @@ def explain(rejections: dict[str, Rejection]) -> str:
     return ", ".join(sorted(f"{count} {reason}" for reason, count in counts.items()))
 
 
-@dataclass(frozen=True, slots=True)
+def refused_everywhere(rejection: Rejection, snapshot: Snapshot) -> FitError:
+    return FitError(len(snapshot.nodes), dict.fromkeys((node.name for node in snapshot.nodes), rejection), ", ".join(rejection.reasons))
+
+
+def scores_of(plugin: Plugin, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, int] | None:
+    state = plugin.pre_score(pod, snapshot, nodes)
+    return None if state is SKIP else plugin.normalize(state, {node.name: plugin.score(state, pod, node) for node in nodes})
+
+
+@dataclass(frozen=True)
 class Profile:
-    """The plugins of one scheduler name; scorers with their weights."""
+    """The filters and scorers of one scheduler name; scorers with their weights."""
 
-    filters: Sequence[FilterPlugin]
-    scorers: Sequence[tuple[ScorePlugin, int]]
+    filters: Sequence[Plugin]
+    scorers: Sequence[tuple[Plugin, int]]
 
-    def feasible(self, pod: Object, snapshot: Snapshot) -> list[NodeInfo]:
-        """The nodes that every filter accepts. Raises FitError when there is none."""
-        states = []
+    def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+        """What the first filter that refuses says, for each of `nodes` that has one. Raises FitError when the pod is refused as such."""
+        asked = []
         for plugin in self.filters:
             state = plugin.pre_filter(pod, snapshot)
             if isinstance(state, Rejection):
-                rejection = Rejection(state.reasons, state.resolvable, plugin.name)
-                raise FitError(len(snapshot.nodes), dict.fromkeys((n.name for n in snapshot.nodes), rejection), ", ".join(state.reasons))
-            states.append(state)
-        fitting, rejections = [], {}
-        for node in snapshot.nodes:
-            refused = self._first_rejection(states, pod, node)
-            if refused is None:
-                fitting.append(node)
-            else:
-                rejections[node.name] = refused
-        if not fitting:
-            raise FitError(len(snapshot.nodes), rejections)
-        return fitting
+                raise refused_everywhere(state.by(plugin.name), snapshot)
+            if state is not SKIP:
+                asked.append((plugin, state))
+        found = {}
+        for node in nodes:
+            for plugin, state in asked:
+                if (refused := plugin.filter(state, pod, node)) is not None:
+                    found[node.name] = refused.by(plugin.name)
+                    break
+        return found
 
-    def _first_rejection(self, states: Sequence[Any], pod: Object, node: NodeInfo) -> Rejection | None:
-        for plugin, state in zip(self.filters, states, strict=True):
-            refused = plugin.filter(state, pod, node)
-            if refused is not None:
-                return Rejection(refused.reasons, refused.resolvable, plugin.name)
-        return None
+    def feasible(self, pod: Object, snapshot: Snapshot) -> list[NodeInfo]:
+        """The nodes that every filter accepts. Raises FitError when there is none."""
+        return remaining(snapshot, self.rejections(pod, snapshot, snapshot.nodes))
 
-    def fits(self, pod: Object, node: NodeInfo, snapshot: Snapshot) -> bool:
-        """Whether one (changed) node would fit; for preemption."""
-        states = [plugin.pre_filter(pod, snapshot) for plugin in self.filters]
-        if any(isinstance(state, Rejection) for state in states):
-            return False
-        return self._first_rejection(states, pod, node) is None
+    def rejection(self, pod: Object, node: NodeInfo, snapshot: Snapshot) -> Rejection | None:
+        try:
+            return self.rejections(pod, snapshot, [node]).get(node.name)
+        except FitError as failure:
+            return failure.rejections[node.name]
 
-    def ranked(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, int]:
-        """Weighted total per node name."""
-        totals = dict.fromkeys((node.name for node in nodes), 0)
-        for plugin, weight in self.scorers:
-            state = plugin.pre_score(pod, snapshot, nodes)
-            if state is None:
-                continue
-            scores = plugin.normalize(state, {node.name: plugin.score(state, pod, node) for node in nodes})
-            for name, score in scores.items():
-                totals[name] += score * weight
-        return totals
+    def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+        """By plugin, weighted, in the order of `nodes`."""
+        return {
+            plugin.name: [scores[node.name] * weight for node in nodes]
+            for plugin, weight in self.scorers
+            if (scores := scores_of(plugin, pod, snapshot, nodes)) is not None
+        }
+
+    def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
+        scores = self.scores(pod, snapshot, nodes).values()
+        return [sum(each[index] for each in scores) for index in range(len(nodes))]
+
+
+def remaining(snapshot: Snapshot, rejections: dict[str, Rejection]) -> list[NodeInfo]:
+    """The nodes that were not refused. Raises FitError when there is none."""
+    fitting = [node for node in snapshot.nodes if node.name not in rejections]
+    if not fitting:
+        raise FitError(len(snapshot.nodes), rejections)
+    return fitting
 
 
 def scaled(scores: dict[str, int], *, reverse: bool = False) -> dict[str, int]:

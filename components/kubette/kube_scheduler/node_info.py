@@ -1,42 +1,50 @@
 """Pure: what a pod asks for and what a node has left (upstream: pkg/scheduler/framework/types.go).
 
-Amounts are exact integers in thousandths of the unit (so that `100m` of CPU is 100), which every resource can be given in.
+Amounts are integers: thousandths of a CPU, and whole units of everything else.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Protocol
 
 from kubette.api import pod_resources
-from kubette.apimachinery import quantity
-from kubette.apimachinery.meta import key as key_of
+from kubette.apimachinery import meta
+from kubette.apimachinery.quantity import Quantity
 
 Object = dict[str, Any]
 Amounts = dict[str, int]
 
 # What a container that asks for nothing is counted as when nodes are ranked (never when they are filtered).
-DEFAULT_CPU_MILLI = 100
-DEFAULT_MEMORY_MILLI = 200 * 1024 * 1024 * 1000
+_RANKED_AT_LEAST = {"cpu": "100m", "memory": "200Mi"}
+AMOUNT_MAX = 2**55  # 32 PiB. More counts as this, so that a hundred times a sum of two is an int64.
 
 
-def amounts(resources: dict[str, Any] | None) -> Amounts:
-    return {name: quantity.parse(value).milli_value for name, value in (resources or {}).items()}
+def _amounts(parsed: Mapping[str, Quantity]) -> Amounts:
+    return {name: min(amount.milli_value if name == "cpu" else amount.value, AMOUNT_MAX) for name, amount in parsed.items()}
 
 
 def requests(pod: Object) -> Amounts:
-    return {name: amount.milli_value for name, amount in pod_resources.total(pod["spec"], "requests").items()}
+    return _amounts(pod_resources.total(pod["spec"], "requests"))
 
 
-def ranked_requests(pod: Object, requested: Amounts | None = None) -> Amounts:
-    """Like `requests` (`requested`, if they are known), with a default for each container that asks for no CPU or memory."""
-    total = dict(requests(pod) if requested is None else requested)
-    for container in pod["spec"].get("containers") or ():
-        asked = (container.get("resources") or {}).get("requests") or {}
-        if "cpu" not in asked:
-            total["cpu"] = total.get("cpu", 0) + DEFAULT_CPU_MILLI
-        if "memory" not in asked:
-            total["memory"] = total.get("memory", 0) + DEFAULT_MEMORY_MILLI
-    return total
+def ranked_requests(pod: Object) -> Amounts:
+    """Like `requests`, with a default for each container that asks for no CPU or memory."""
+    spec = dict(pod["spec"])
+    for group in ("containers", "initContainers"):
+        spec[group] = [
+            {**one, "resources": {"requests": _RANKED_AT_LEAST | ((one.get("resources") or {}).get("requests") or {})}}
+            for one in spec.get(group) or ()
+        ]
+    return requests({"spec": spec})
+
+
+def priority(pod: Object) -> int:
+    return int(pod["spec"].get("priority") or 0)
+
+
+def has_pod_affinity(pod: Object) -> bool:
+    affinity = pod["spec"].get("affinity")
+    return bool(affinity and (affinity.get("podAffinity") or affinity.get("podAntiAffinity")))
 
 
 def host_ports(pod: Object) -> Iterator[tuple[str, str, int]]:
@@ -52,62 +60,81 @@ def is_terminal(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
-@dataclass(slots=True)
+class Observer(Protocol):
+    """Who keeps something up to date that is derived from nodes and their pods."""
+
+    def node_set(self, node: "NodeInfo") -> None: ...
+
+    def node_removed(self, node: "NodeInfo") -> None: ...
+
+    def pod_counted(self, node: "NodeInfo", pod: Object, sign: int) -> None:
+        """It came (1) or went (-1)."""
+
+
+@dataclass(slots=True, eq=False)
 class NodeInfo:
     """One node and the pods that are on it or assumed to be."""
 
     node: Object
+    name: str = ""
+    labels: dict[str, str] = field(default_factory=dict)
+    taints: list[Object] = field(default_factory=list)
+    images: dict[str, int] = field(default_factory=dict)  # name -> bytes
+    allocatable: Amounts = field(default_factory=dict)
     pods: dict[str, Object] = field(default_factory=dict)
+    pods_with_affinity: dict[str, Object] = field(default_factory=dict)
     requested: Amounts = field(default_factory=dict)
     ranked: Amounts = field(default_factory=dict)
     ports: dict[tuple[str, str, int], int] = field(default_factory=dict)
-    allocatable: Amounts = field(default_factory=dict)
+    priorities: dict[int, int] = field(default_factory=dict)  # how many pods have each
+    observer: Observer | None = None
 
     def __post_init__(self) -> None:
         self.set_node(self.node)
 
-    @property
-    def name(self) -> str:
-        return str(self.node["metadata"]["name"])
-
-    @property
-    def labels(self) -> dict[str, str]:
-        return self.node["metadata"].get("labels") or {}
-
-    @property
-    def taints(self) -> list[Object]:
-        return (self.node.get("spec") or {}).get("taints") or []
-
     def set_node(self, node: Object) -> None:
-        self.node = node
         status = node.get("status") or {}
-        self.allocatable = amounts(status.get("allocatable") or status.get("capacity"))
+        self.node, self.name, self.labels = node, meta.name(node), meta.labels(node)
+        self.taints = (node.get("spec") or {}).get("taints") or []
+        self.images = {name: image.get("sizeBytes", 0) for image in status.get("images") or () for name in image.get("names") or ()}
+        self.allocatable = _amounts(pod_resources.amounts(status.get("allocatable") or status.get("capacity")))
+        if self.observer is not None:
+            self.observer.node_set(self)
 
     def add_pod(self, pod: Object) -> None:
-        key = key_of(pod)
-        if key in self.pods:
-            self.remove_pod(self.pods[key])
-        self.pods[key] = pod
+        """A new one, or a newer state of one that is here."""
+        key = meta.key(pod)
+        known, self.pods[key] = self.pods.get(key), pod
+        if has_pod_affinity(pod):
+            self.pods_with_affinity[key] = pod
+        if known is not None:
+            if _counted_part(known) == _counted_part(pod):
+                return
+            self._count(known, -1)
         self._count(pod, 1)
 
     def remove_pod(self, pod: Object) -> None:
-        known = self.pods.pop(key_of(pod), None)
-        if known is not None:
+        key = meta.key(pod)
+        self.pods_with_affinity.pop(key, None)
+        if (known := self.pods.pop(key, None)) is not None:
             self._count(known, -1)
 
     def _count(self, pod: Object, sign: int) -> None:
-        requested = requests(pod)
-        for total, counted in ((self.requested, requested), (self.ranked, ranked_requests(pod, requested))):
+        for total, counted in ((self.requested, requests(pod)), (self.ranked, ranked_requests(pod))):
             for name, amount in counted.items():
-                total[name] = total.get(name, 0) + sign * amount
+                tally(total, name, sign * amount)
         for port in host_ports(pod):
-            self.ports[port] = self.ports.get(port, 0) + sign
-            if not self.ports[port]:
-                del self.ports[port]
+            tally(self.ports, port, sign)
+        tally(self.priorities, priority(pod), sign)
+        if self.observer is not None:
+            self.observer.pod_counted(self, pod, sign)
 
-    def without(self, pods: list[Object]) -> "NodeInfo":
-        """A copy of this node in which some pods are gone."""
-        copy = NodeInfo(self.node, dict(self.pods), dict(self.requested), dict(self.ranked), dict(self.ports))
-        for pod in pods:
-            copy.remove_pod(pod)
-        return copy
+
+def tally(counts: dict[Any, int], key: Any, change: int) -> None:
+    """Count so that what is at zero is not there."""
+    if count := counts.pop(key, 0) + change:
+        counts[key] = count
+
+
+def _counted_part(pod: Object) -> tuple[Any, ...]:
+    return pod["spec"], meta.labels(pod), meta.is_being_deleted(pod)

@@ -4,12 +4,12 @@ A preemptor has no node while its victims end. To everyone who is not more impor
 replacement would take the place, again and again.
 """
 
-from collections.abc import Iterable
+import contextlib
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import NodeInfo, Object
-from kubette.kube_scheduler.queue import priority
+from kubette.kube_scheduler.node_info import NodeInfo, Object, priority
 
 
 @dataclass(slots=True)
@@ -42,17 +42,18 @@ class Nominations:
         """Those who lose their promise on this node to a more important pod."""
         return [other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)]
 
-    def seen_by(self, pod: Object, nodes: Iterable[NodeInfo]) -> list[NodeInfo]:
-        """The nodes as this pod must see them: with everyone as important as itself in the places that were promised to them."""
-        promised: dict[str, list[Object]] = {}
-        for key, other in self._pods.items():
-            if key != key_of(pod) and priority(other) >= priority(pod):
-                promised.setdefault(self._nodes[key], []).append(other)
-        return [_with(node, promised[node.name]) if node.name in promised else node for node in nodes]
-
-
-def _with(node: NodeInfo, pods: Iterable[Object]) -> NodeInfo:
-    changed = node.without([])
-    for pod in pods:
-        changed.add_pod(pod)
-    return changed
+    @contextlib.contextmanager
+    def seen_by(self, pod: Object, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
+        """While the block lasts, which must not wait, everyone as important as this pod is in the promised place. Yields whether there is anyone."""
+        guests = [
+            (node, other)
+            for key, other in self._pods.items()
+            if key != key_of(pod) and priority(other) >= priority(pod) and (node := node_named(self._nodes[key])) and key not in node.pods
+        ]
+        for node, other in guests:
+            node.add_pod(other)
+        try:
+            yield bool(guests)
+        finally:
+            for node, other in guests:
+                node.remove_pod(other)

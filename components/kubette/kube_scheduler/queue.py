@@ -4,10 +4,12 @@ Counterpart upstream: pkg/scheduler/backend/queue. Given `now` in seconds; `next
 """
 
 import heapq
+import math
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import Object
+from kubette.kube_scheduler.node_info import Object, has_pod_affinity, priority
 
 INITIAL_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 10.0
@@ -23,24 +25,21 @@ class Waiting:
     attempts: int = 0
     failed_at: float = 0.0
 
-    def backoff_s(self) -> float:
-        return float(min(MAX_BACKOFF_S, INITIAL_BACKOFF_S * 2.0 ** (max(1, self.attempts) - 1)))
-
-
-def priority(pod: Object) -> int:
-    return int(pod["spec"].get("priority") or 0)
-
 
 @dataclass(slots=True)
 class SchedulingQueue:
     """Three places a pod can be in, and the count of those that a gate keeps out; `pop` takes from the active one."""
 
+    initial_backoff_s: float = INITIAL_BACKOFF_S
+    max_backoff_s: float = MAX_BACKOFF_S
     _known: dict[str, Waiting] = field(default_factory=dict)
     _active: list[tuple[int, float, int, str]] = field(default_factory=list)
     _active_keys: set[str] = field(default_factory=set)
     _backoff: dict[str, float] = field(default_factory=dict)  # key -> when it may be tried
     _unschedulable: dict[str, float] = field(default_factory=dict)  # key -> since when
-    _in_flight: dict[str, bool] = field(default_factory=dict)  # key -> whether something changed meanwhile
+    _in_flight: set[str] = field(default_factory=set)  # those of them during whose attempt nothing has changed
+    _watching_pods: set[str] = field(default_factory=set)  # tried, and another pod's arrival may let them fit
+    _due: float = math.inf  # nothing is due before
     _gated: set[str] = field(default_factory=set)
     _sequence: int = 0
 
@@ -60,19 +59,15 @@ class SchedulingQueue:
             return
         old, waiting.pod = waiting.pod, pod
         changed = old["spec"] != pod["spec"] or old["metadata"].get("labels") != pod["metadata"].get("labels")
-        if not changed:
-            return
-        if key in self._in_flight:
-            self._in_flight[key] = True
-        elif key in self._unschedulable:
-            self._move(key, now)
+        if changed:
+            self._move([key], now)
 
     def delete(self, key: str) -> None:
         self._known.pop(key, None)
-        for place in (self._backoff, self._unschedulable, self._in_flight):
+        for place in (self._backoff, self._unschedulable):
             place.pop(key, None)
-        self._active_keys.discard(key)
-        self._gated.discard(key)
+        for keys in (self._active_keys, self._gated, self._in_flight, self._watching_pods):
+            keys.discard(key)
 
     def gate(self, key: str) -> None:
         """It has `schedulingGates`: none may try it before they are gone."""
@@ -95,11 +90,17 @@ class SchedulingQueue:
             *_, key = heapq.heappop(self._active)
             if key in self._active_keys and key in self._known:
                 self._active_keys.discard(key)
-                self._in_flight[key] = False
+                self._in_flight.add(key)
                 waiting = self._known[key]
                 waiting.attempts += 1
+                if has_pod_affinity(waiting.pod) or waiting.pod["spec"].get("topologySpreadConstraints"):
+                    self._watching_pods.add(key)
                 return waiting
         return None
+
+    def holds(self, waiting: Waiting) -> bool:
+        """Whether this very pod still has no node."""
+        return self._known.get(key_of(waiting.pod)) is waiting
 
     def done(self, key: str) -> None:
         """It was bound (or is gone)."""
@@ -107,43 +108,57 @@ class SchedulingQueue:
 
     def failed(self, key: str, now: float, *, error: bool = False) -> None:
         """No node fits, or an error came between. What changed meanwhile makes it only back off."""
-        changed = self._in_flight.pop(key, False)
+        changed = key not in self._in_flight
+        self._in_flight.discard(key)
         waiting = self._known.get(key)
         if waiting is None:
             return
         waiting.failed_at = now
         if error or changed:
-            self._backoff[key] = now + waiting.backoff_s()
+            self._back_off(key, now)
         else:
             self._unschedulable[key] = now
+            self._due = min(self._due, now + UNSCHEDULABLE_MAX_S)
 
     def move_all(self, now: float) -> None:
         """Something in the cluster changed that may let unschedulable pods fit."""
-        for key in list(self._unschedulable):
-            self._move(key, now)
-        for key in self._in_flight:
-            self._in_flight[key] = True
+        self._move([*self._unschedulable, *self._in_flight], now)
 
-    def _move(self, key: str, now: float) -> None:
+    def pod_arrived(self, now: float) -> None:
+        """A pod got a node or other labels, which helps only those that place themselves by other pods."""
+        self._move(self._watching_pods, now)
+        self._watching_pods.clear()
+
+    def _move(self, keys: Iterable[str], now: float) -> None:
+        for key in keys:
+            self._in_flight.discard(key)
+            if self._unschedulable.pop(key, None) is not None:
+                self._back_off(key, now)
+
+    def _back_off(self, key: str, now: float) -> None:
         waiting = self._known[key]
-        due = waiting.failed_at + waiting.backoff_s()
+        doublings = min(max(0, waiting.attempts - 1), 64)
+        due = waiting.failed_at + min(self.max_backoff_s, self.initial_backoff_s * 2.0**doublings)
         if due <= now:
             self._activate(key)
         else:
-            del self._unschedulable[key]
             self._backoff[key] = due
+            self._due = min(self._due, due)
 
     def advance(self, now: float) -> None:
         """Activate what has backed off, and what has been unschedulable for too long."""
-        for key in [k for k, due in self._backoff.items() if due <= now]:
-            self._activate(key)
-        for key in [k for k, since in self._unschedulable.items() if since + UNSCHEDULABLE_MAX_S <= now]:
-            self._activate(key)
+        if now < self._due:
+            return
+        self._due = math.inf
+        for key, due in [*self._backoff.items(), *((key, since + UNSCHEDULABLE_MAX_S) for key, since in self._unschedulable.items())]:
+            if due <= now:
+                self._activate(key)
+            else:
+                self._due = min(self._due, due)
 
     def next_due(self) -> float | None:
-        """When `advance` has something to do; None if nothing waits for time."""
-        times = [*self._backoff.values(), *(since + UNSCHEDULABLE_MAX_S for since in self._unschedulable.values())]
-        return min(times, default=None)
+        """When `advance` may have something to do; None if nothing waits for time."""
+        return self._due if self._backoff or self._unschedulable else None
 
     def pending(self) -> dict[str, int]:
         """For the metric scheduler_pending_pods."""

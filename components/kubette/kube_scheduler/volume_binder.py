@@ -8,7 +8,7 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.informer import Handler, InformerFactory
 from kubette.client.rest import Client
-from kubette.kube_scheduler.framework import Storage
+from kubette.kube_scheduler.framework import SchedulingError
 from kubette.kube_scheduler.plugins.volume_binding import Choice
 
 Object = dict[str, Any]
@@ -16,7 +16,7 @@ Object = dict[str, Any]
 BIND_TIMEOUT_S = 600.0  # upstream's bindTimeoutSeconds
 
 
-class BindError(Exception):
+class BindError(SchedulingError):
     """The claims were not bound; the pod is to be decided anew."""
 
     def __str__(self) -> str:
@@ -24,15 +24,12 @@ class BindError(Exception):
 
 
 class VolumeBinder:
-    """The scheduler's picture of claims, volumes and classes, and its writes to them."""
+    """The scheduler's writes to claims and volumes."""
 
     def __init__(self, client: Client, factory: InformerFactory) -> None:
         self._client = client
         self._claims = factory.informer(resources.PERSISTENTVOLUMECLAIMS)
-        self._volumes = factory.informer(resources.PERSISTENTVOLUMES)
-        self._classes = factory.informer(resources.STORAGECLASSES)
         self._pods = factory.informer(resources.PODS)
-        self.caches = (self._claims, self._volumes, self._classes)
         self._change = asyncio.Event()
         self._claims.on_change(self._changed)
         self._pods.add_handler(Handler(on_delete=self._changed))
@@ -41,14 +38,7 @@ class VolumeBinder:
         self._change.set()
         self._change = asyncio.Event()
 
-    def storage(self) -> Storage:
-        return Storage(
-            {meta.key(one): one for one in self._claims.list()},
-            {meta.name(one): one for one in self._volumes.list()},
-            {meta.name(one): one for one in self._classes.list()},
-        )
-
-    async def bind(self, pod: Object, chosen: Choice, node: str) -> None:
+    async def bind(self, pod: Object, chosen: Choice, node: str, timeout_s: float) -> None:
         """Reserve the volumes, tell the provisioners which node it is, wait for the binder. Raises BindError, and what the client raises."""
         for claim, volume in chosen.reserve:
             await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
@@ -62,7 +52,7 @@ class VolumeBinder:
             told.append(claim)
         reserved = [claim for claim, _ in chosen.reserve]
         try:
-            async with asyncio.timeout(BIND_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 while self._is_wanted(pod):
                     # Both kinds are asked each time: one that failed must not wait for the other.
                     if all([*map(self._is_bound, reserved), *(self._is_provided(claim, node) for claim in told)]):

@@ -134,7 +134,7 @@ def test_the_configurations_are_what_their_programs_read(tmp_path: Path) -> None
         return chosen
 
     scheduler = with_file("kube-scheduler", "etc/kubernetes/config/kube-scheduler.yaml")
-    assert scheduler_config.scheduler_names(scheduler) == ["default-scheduler"]
+    assert list(scheduler_config.load(scheduler).policies) == ["default-scheduler"]
     assert scheduler.kubeconfig == "/var/lib/kubernetes/kube-scheduler.kubeconfig"
     proxy = proxy_config.load(with_file("kube-proxy", "var/lib/kube-proxy/kube-proxy-config.yaml"))
     assert proxy.kubeconfig == "/var/lib/kube-proxy/kubeconfig"

@@ -6,12 +6,11 @@ import pytest
 
 from kubette.api.releases import Release
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_scheduler import preemption
+from kubette.kube_scheduler import preemption, profiles
 from kubette.kube_scheduler.framework import FitError, Snapshot
 from kubette.kube_scheduler.node_info import NodeInfo, requests
-from kubette.kube_scheduler.plugins import default_profile
 
-PROFILE = default_profile.profile(Release(1, 37, 0), FeatureGates("v1.37.0"))
+PROFILE = profiles.build({}, Release(1, 37, 0), FeatureGates("v1.37.0")).profile
 
 
 def node(name: str, cpu: str = "4", taints: list[dict[str, str]] | None = None, unschedulable: bool = False, **labels: str) -> NodeInfo:
@@ -35,8 +34,9 @@ def fitting(subject: dict[str, Any], *nodes: NodeInfo) -> list[str]:
 
 def best(subject: dict[str, Any], *nodes: NodeInfo) -> str:
     snapshot = Snapshot(nodes)
-    scores = PROFILE.ranked(subject, snapshot, PROFILE.feasible(subject, snapshot))
-    return max(sorted(scores), key=lambda name: scores[name])
+    feasible = PROFILE.feasible(subject, snapshot)
+    totals = PROFILE.totals(subject, snapshot, feasible)
+    return feasible[totals.index(max(totals))].name
 
 
 def refusal(subject: dict[str, Any], *nodes: NodeInfo) -> str:
@@ -107,8 +107,8 @@ def test_preemption_takes_the_least_important_and_spares_what_still_fits() -> No
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(vip, snapshot)
     verdict = preemption.preempt(PROFILE, vip, snapshot, failure.value, [])
-    assert verdict.candidate is not None
-    assert [v["metadata"]["name"] for v in verdict.candidate.victims] == ["low"]
+    assert len(nodes[0].pods) == 3
+    assert [v["metadata"]["name"] for v in verdict.candidates[0].victims] == ["low"]
     too_big = pod("huge", "8", 10)
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(too_big, snapshot)

@@ -15,7 +15,8 @@ def test_a_promised_place_is_taken_for_all_but_the_more_important() -> None:
 
     def sees(name: str, priority: int) -> list[str]:
         subject = pod(name, "2", priority=priority)
-        return fitting(subject, *nominations.seen_by(subject, empty))
+        with nominations.seen_by(subject, {one.name: one for one in empty}.get):
+            return fitting(subject, *empty)
 
     assert sees("replacement", 0) == ["b"]
     assert sees("equal", 10) == ["b"]
@@ -46,11 +47,11 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(vip, snapshot)
     verdict = preemption.preempt(PROFILE, vip, snapshot, failure.value, [], promised="a")
-    assert (verdict.candidate, verdict.message) == (
-        None,
+    assert (verdict.candidates, verdict.message) == (
+        (),
         "no new claims to deallocate, preemption: not eligible due to a terminating pod on the nominated node.",
     )
-    assert preemption.preempt(PROFILE, vip, snapshot, failure.value, []).candidate is not None
+    assert preemption.preempt(PROFILE, vip, snapshot, failure.value, []).candidates
 
 
 def test_a_pod_that_claims_a_device_waits_for_it() -> None:

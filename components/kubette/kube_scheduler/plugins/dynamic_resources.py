@@ -3,22 +3,17 @@
 from typing import Any
 
 from kubette.apimachinery import meta
-from kubette.kube_scheduler.framework import Rejection, Snapshot, unresolvable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.framework import SKIP, Plugin, Snapshot, unresolvable
+from kubette.kube_scheduler.node_info import Object
 
 # What the plugin says when preemption is looked at: it had nothing to give back.
 NOTHING_TO_DEALLOCATE = "no new claims to deallocate"
 
 
-class DynamicResources:
-    name = "DynamicResources"
-
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Rejection | None:
+class DynamicResources(Plugin):
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
         for claim in pod["spec"].get("resourceClaims") or ():
             if claim.get("resourceClaimName"):
                 return unresolvable(f'resourceclaim "{claim["resourceClaimName"]}" not found')
             return unresolvable(f'pod "{meta.key(pod)}": ResourceClaim not created yet')
-        return None
-
-    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None:
-        return None
+        return SKIP

@@ -1,46 +1,26 @@
 """Pure: ImageLocality: nodes that have the pod's images already, weighted by size and spread."""
 
 from collections.abc import Sequence
-from typing import Any
 
-from kubette.kube_scheduler.framework import MAX_SCORE, Snapshot
+from kubette.kube_scheduler.framework import MAX_SCORE, Plugin, Snapshot
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
-_MB = 1024 * 1024
-_LEAST = 23 * _MB
-_MOST_PER_CONTAINER = 1000 * _MB
+BYTES_MIN = 23 * 2**20
+BYTES_PER_CONTAINER_MAX = 1000 * 2**20
 
 
-def _normalized(image: str) -> str:
-    return image if ":" in image.rsplit("/", 1)[-1] or "@" in image else f"{image}:latest"
+def images_of(pod: Object) -> list[str]:
+    """One for each container, with a tag."""
+    named = (one.get("image", "") for group in ("containers", "initContainers") for one in pod["spec"].get(group) or ())
+    return [image if ":" in image.rsplit("/", 1)[-1] else f"{image}:latest" for image in named]
 
 
-class ImageLocality:
-    name = "ImageLocality"
+class ImageLocality(Plugin):
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, float]]:
+        """Each image with the share of nodes that have it: a rare one must not draw all pods to one node."""
+        return [(image, sum(image in node.images for node in snapshot.nodes) / len(snapshot.nodes)) for image in images_of(pod)]
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, dict[str, int]]:
-        """Per node name: image name -> size scaled by the share of nodes that have it."""
-        held = {node.name: self._images(node) for node in snapshot.nodes}
-        spread: dict[str, int] = {}
-        for found in held.values():
-            for image in found:
-                spread[image] = spread.get(image, 0) + 1
-        count = max(1, len(snapshot.nodes))
-        return {name: {image: size * spread[image] // count for image, size in found.items()} for name, found in held.items()}
-
-    def _images(self, node: NodeInfo) -> dict[str, int]:
-        found = {}
-        for image in (node.node.get("status") or {}).get("images") or ():
-            for name in image.get("names") or ():
-                found[name] = image.get("sizeBytes", 0)
-        return found
-
-    def score(self, state: dict[str, dict[str, int]], pod: Object, node: NodeInfo) -> int:
-        containers = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
-        held = state.get(node.name, {})
-        total = sum(held.get(_normalized(c.get("image", "")), 0) for c in containers)
-        most = _MOST_PER_CONTAINER * max(1, len(containers))
-        return MAX_SCORE * (min(max(total, _LEAST), most) - _LEAST) // (most - _LEAST)
-
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        return scores
+    def score(self, state: list[tuple[str, float]], pod: Object, node: NodeInfo) -> int:
+        total = sum(int(node.images.get(image, 0) * share) for image, share in state)
+        most = BYTES_PER_CONTAINER_MAX * max(1, len(state))
+        return MAX_SCORE * (min(max(total, BYTES_MIN), most) - BYTES_MIN) // (most - BYTES_MIN)

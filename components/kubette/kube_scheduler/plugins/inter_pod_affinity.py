@@ -1,31 +1,32 @@
 """Pure: InterPodAffinity: near to or far from other pods, by label, within a topology domain."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.apimachinery import selectors
-from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.selectors import Selector
+from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
+NOT_NEAR = unresolvable("node(s) didn't match pod affinity rules")
+NOT_FAR = unschedulable("node(s) didn't match pod anti-affinity rules")
+NOT_WELCOME = unschedulable("node(s) didn't satisfy existing pods anti-affinity rules")
+
 Domain = tuple[str, str]  # topology key and value
 
 
-def terms(pod: Object, kind: str, when: str) -> list[Object]:
-    return ((pod["spec"].get("affinity") or {}).get(kind) or {}).get(when) or []
-
-
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class Term:
-    """One affinity term of one pod, ready to be matched."""
+    """One affinity term, ready to be matched. Those of equal pods are equal."""
 
     topology_key: str
-    selector: Any
+    selector: Selector
     namespaces: frozenset[str]
-    namespace_selector: Any
+    namespace_selector: Selector | None
 
     @classmethod
     def of(cls, owner: Object, term: Object) -> "Term":
@@ -40,88 +41,97 @@ class Term:
         expressions += [{"key": k, "operator": "NotIn", "values": [labels[k]]} for k in term.get("mismatchLabelKeys") or () if k in labels]
         if expressions:
             selector["matchExpressions"] = expressions
-        matcher = selectors.from_label_selector(selector) if term.get("labelSelector") is not None else None
+        matcher = selectors.from_label_selector(selector) if term.get("labelSelector") is not None else selectors.NOTHING
         return cls(term["topologyKey"], matcher, names, namespace_selector)
 
     def matches(self, pod: Object, snapshot: Snapshot) -> bool:
-        namespace = pod["metadata"].get("namespace", "")
+        namespace = meta.namespace(pod)
         in_scope = namespace in self.namespaces or (
             self.namespace_selector is not None and self.namespace_selector.matches(snapshot.namespace_labels.get(namespace, {}))
         )
-        return in_scope and self.selector is not None and bool(self.selector.matches(pod["metadata"].get("labels") or {}))
+        return in_scope and self.selector.matches(meta.labels(pod))
+
+
+@dataclass(frozen=True, slots=True)
+class Wishes:
+    """All that one pod says about other pods."""
+
+    near: tuple[Term, ...]
+    far: tuple[Term, ...]
+    preferred: tuple[tuple[Term, int], ...]  # a negative weight keeps away
+
+    @classmethod
+    def of(cls, pod: Object) -> "Wishes":
+        near, far = ((pod["spec"].get("affinity") or {}).get(kind) or {} for kind in ("podAffinity", "podAntiAffinity"))
+        return cls(
+            tuple(Term.of(pod, term) for term in near.get(_REQUIRED) or ()),
+            tuple(Term.of(pod, term) for term in far.get(_REQUIRED) or ()),
+            tuple(
+                (Term.of(pod, one["podAffinityTerm"]), sign * one["weight"])
+                for kind, sign in ((near, 1), (far, -1))
+                for one in kind.get(_PREFERRED) or ()
+            ),
+        )
 
 
 @dataclass(slots=True)
 class _Required:
-    affinity: list[Term]
-    anti_affinity: list[Term]
-    near: dict[Domain, set[int]] = field(default_factory=dict)  # domain -> which affinity terms are satisfied there
+    wishes: Wishes
+    near: set[Domain] = field(default_factory=set)  # domains with a pod that is all that ours wants to be near
     far: set[Domain] = field(default_factory=set)  # domains with a pod that ours keeps away from
     refused: set[Domain] = field(default_factory=set)  # domains whose pods keep away from ours
     first_of_group: bool = False
 
 
-def _existing(snapshot: Snapshot) -> Iterator[tuple[NodeInfo, Object]]:
-    for node in snapshot.nodes:
-        for pod in node.pods.values():
-            yield node, pod
+def _domains(terms: Iterable[Term], node: NodeInfo) -> list[Domain]:
+    return [(term.topology_key, node.labels[term.topology_key]) for term in terms if term.topology_key in node.labels]
 
 
-class InterPodAffinity:
-    name = "InterPodAffinity"
-
+class InterPodAffinity(Plugin):
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> _Required:
-        state = _Required(
-            [Term.of(pod, t) for t in terms(pod, "podAffinity", _REQUIRED)],
-            [Term.of(pod, t) for t in terms(pod, "podAntiAffinity", _REQUIRED)],
-        )
-        for node, other in _existing(snapshot):
-            for index, term in enumerate(state.affinity):
-                if term.topology_key in node.labels and term.matches(other, snapshot):
-                    state.near.setdefault((term.topology_key, node.labels[term.topology_key]), set()).add(index)
-            for term in state.anti_affinity:
-                if term.topology_key in node.labels and term.matches(other, snapshot):
-                    state.far.add((term.topology_key, node.labels[term.topology_key]))
-            for raw in terms(other, "podAntiAffinity", _REQUIRED):
-                term = Term.of(other, raw)
-                if term.topology_key in node.labels and term.matches(pod, snapshot):
-                    state.refused.add((term.topology_key, node.labels[term.topology_key]))
+        own = Wishes.of(pod)
+        state = _Required(own)
+        for node in snapshot.nodes:
+            for other in node.pods.values() if own.near or own.far else ():
+                if all(term.matches(other, snapshot) for term in own.near):
+                    state.near.update(_domains(own.near, node))
+                state.far.update(_domains((term for term in own.far if term.matches(other, snapshot)), node))
+            for other in node.pods_with_affinity.values():
+                state.refused.update(_domains((term for term in Wishes.of(other).far if term.matches(pod, snapshot)), node))
         # The first pod of a group that wants to be near itself may go anywhere.
-        state.first_of_group = not state.near and all(term.matches(pod, snapshot) for term in state.affinity)
+        state.first_of_group = not state.near and all(term.matches(pod, snapshot) for term in own.near)
         return state
 
     def filter(self, state: _Required, pod: Object, node: NodeInfo) -> Rejection | None:
-        for index, term in enumerate(state.affinity):
-            value = node.labels.get(term.topology_key)
-            satisfied = value is not None and (index in state.near.get((term.topology_key, value), ()) or state.first_of_group)
-            if not satisfied:
-                return unresolvable("node(s) didn't match pod affinity rules")
-        for term in state.anti_affinity:
-            if (term.topology_key, node.labels.get(term.topology_key, "")) in state.far:
-                return unschedulable("node(s) didn't match pod anti-affinity rules")
-        if any((key, value) in state.refused for key, value in node.labels.items()):
-            return unschedulable("node(s) didn't satisfy existing pods anti-affinity rules")
-        return None
+        wanted = _domains(state.wishes.near, node)
+        if len(wanted) < len(state.wishes.near) or not (state.first_of_group or state.near.issuperset(wanted)):
+            return NOT_NEAR
+        if not state.far.isdisjoint(node.labels.items()):
+            return NOT_FAR
+        return None if state.refused.isdisjoint(node.labels.items()) else NOT_WELCOME
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[Domain, int] | None:
+    def is_scored(self, own: Wishes) -> bool:
+        return bool(own.preferred) or not self.args.get("ignorePreferredTermsOfExistingPods")
+
+    def attractions(self, theirs: Wishes) -> list[tuple[Term, int]]:
+        """How a pod that has its node draws others, or keeps them away."""
+        hard_weight = self.args.get("hardPodAffinityWeight", 1)
+        return [*theirs.preferred, *((term, hard_weight) for term in theirs.near if hard_weight)]
+
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
         """Weight of every topology domain: our preferences about others, and theirs about us."""
+        own = Wishes.of(pod)
+        if not self.is_scored(own):
+            return SKIP
         weights: dict[Domain, int] = {}
-
-        def count(node: NodeInfo, owner: Object, subject: Object, weighted: list[Object], sign: int) -> None:
-            for each in weighted:
-                term = Term.of(owner, each["podAffinityTerm"])
-                if term.topology_key in node.labels and term.matches(subject, snapshot):
-                    domain = (term.topology_key, node.labels[term.topology_key])
-                    weights[domain] = weights.get(domain, 0) + sign * each["weight"]
-
-        near, far = terms(pod, "podAffinity", _PREFERRED), terms(pod, "podAntiAffinity", _PREFERRED)
-        for node, other in _existing(snapshot):
-            count(node, pod, other, near, 1)
-            count(node, pod, other, far, -1)
-            if (other["spec"].get("affinity") or {}).keys() & {"podAffinity", "podAntiAffinity"}:
-                count(node, other, pod, terms(other, "podAffinity", _PREFERRED), 1)
-                count(node, other, pod, terms(other, "podAntiAffinity", _PREFERRED), -1)
-        return weights or None
+        for node in snapshot.nodes:
+            asked = [(term, weight, other) for term, weight in own.preferred for other in node.pods.values()]
+            asked += [(term, weight, pod) for other in node.pods_with_affinity.values() for term, weight in self.attractions(Wishes.of(other))]
+            for term, weight, subject in asked:
+                if term.matches(subject, snapshot):
+                    for domain in _domains([term], node):
+                        weights[domain] = weights.get(domain, 0) + weight
+        return weights or SKIP
 
     def score(self, state: dict[Domain, int], pod: Object, node: NodeInfo) -> int:
         return sum(state.get((key, value), 0) for key, value in node.labels.items())
@@ -130,4 +140,4 @@ class InterPodAffinity:
         lowest, highest = min(scores.values()), max(scores.values())
         if lowest == highest:
             return dict.fromkeys(scores, 0)
-        return {name: (score - lowest) * MAX_SCORE // (highest - lowest) for name, score in scores.items()}
+        return {name: int(MAX_SCORE * ((score - lowest) / (highest - lowest))) for name, score in scores.items()}

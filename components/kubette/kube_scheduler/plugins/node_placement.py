@@ -5,25 +5,23 @@ from typing import Any
 
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
-from kubette.kube_scheduler.framework import Rejection, Snapshot, scaled, unresolvable, unschedulable
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, scaled, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object, host_ports
 
+NOT_SELECTED = unresolvable("node(s) didn't match Pod's node affinity/selector")
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 _UNSCHEDULABLE_TAINT = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 
 
-class NodeName:
-    name = "NodeName"
-
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> str:
-        return str(pod["spec"].get("nodeName") or "")
+class NodeName(Plugin):
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+        return pod["spec"].get("nodeName") or SKIP
 
     def filter(self, state: str, pod: Object, node: NodeInfo) -> Rejection | None:
-        return unresolvable("node(s) didn't match the requested node name") if state and state != node.name else None
+        return unresolvable("node(s) didn't match the requested node name") if state != node.name else None
 
 
-class NodeUnschedulable:
-    name = "NodeUnschedulable"
-
+class NodeUnschedulable(Plugin):
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> bool:
         return tolerates(pod, _UNSCHEDULABLE_TAINT)
 
@@ -33,13 +31,11 @@ class NodeUnschedulable:
         return unresolvable("node(s) were unschedulable")
 
 
-class NodePorts:
-    name = "NodePorts"
+class NodePorts(Plugin):
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+        return tuple(host_ports(pod)) or SKIP
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> list[tuple[str, str, int]]:
-        return list(host_ports(pod))
-
-    def filter(self, state: list[tuple[str, str, int]], pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: Sequence[tuple[str, str, int]], pod: Object, node: NodeInfo) -> Rejection | None:
         for address, protocol, port in state:
             for taken_address, taken_protocol, taken_port in node.ports:
                 same_address = "0.0.0.0" in (address, taken_address) or address == taken_address
@@ -48,20 +44,22 @@ class NodePorts:
         return None
 
 
-class NodeAffinity:
-    name = "NodeAffinity"
-
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> None:
-        return None
+class NodeAffinity(Plugin):
+    def enforce(self, node: NodeInfo) -> Rejection | None:
+        """What the profile asks of the nodes of all its pods."""
+        if node_selectors.required_matches({"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity")}}}, node.labels, node.name):
+            return None
+        return unresolvable("node(s) didn't match scheduler-enforced node affinity")
 
     def filter(self, state: None, pod: Object, node: NodeInfo) -> Rejection | None:
-        if node_selectors.required_matches(pod, node.labels, node.name):
-            return None
-        return unresolvable("node(s) didn't match Pod's node affinity/selector")
+        return self.enforce(node) or (None if node_selectors.required_matches(pod, node.labels, node.name) else NOT_SELECTED)
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[Object] | None:
-        affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
-        return affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or None
+    def preferences(self, pod: Object) -> list[Object]:
+        affinities = (pod["spec"].get("affinity") or {}).get("nodeAffinity"), self.args.get("addedAffinity")
+        return [term for affinity in affinities for term in (affinity or {}).get(_PREFERRED) or ()]
+
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        return self.preferences(pod) or SKIP
 
     def score(self, state: list[Object], pod: Object, node: NodeInfo) -> int:
         return sum(term["weight"] for term in state if node_selectors.term_matches(term["preference"], node.labels, node.name))

@@ -1,67 +1,88 @@
-"""Pure: NodeResourcesFit (filter, LeastAllocated score) and NodeResourcesBalancedAllocation."""
+"""Pure: NodeResourcesFit (a filter, and three strategies of scoring) and NodeResourcesBalancedAllocation."""
 
+import itertools
+import math
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import Amounts, NodeInfo, Object, ranked_requests, requests
 
-_RANKED = ("cpu", "memory")
+LEAST, MOST, RATIO = STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
+SHAPE_SCORE_MAX = 10
+_NATIVE = ("cpu", "memory", "ephemeral-storage")
 
 
-class NodeResourcesFit:
-    name = "NodeResourcesFit"
+def _weights(configured: list[Object] | None, wanted: Amounts) -> dict[str, int]:
+    """The resources that are scored. One that only some nodes have counts only for pods that ask for it."""
+    weights = {one["name"]: one.get("weight") or 1 for one in configured} if configured else {"cpu": 1, "memory": 1}
+    return {name: weight for name, weight in weights.items() if name in _NATIVE or wanted.get(name)}
+
+
+def _on_shape(shape: list[Object], percent: int) -> int:
+    points: list[tuple[int, int]] = [(one.get("utilization", 0), one.get("score", 0) * MAX_SCORE // SHAPE_SCORE_MAX) for one in shape]
+    for (left, low), (right, high) in itertools.pairwise(points):
+        if left < percent <= right:
+            return low + int((high - low) * (percent - left) / (right - left))
+    return points[0 if percent <= points[0][0] else -1][1]
+
+
+class NodeResourcesFit(Plugin):
+    def __init__(self, args: Object | None = None) -> None:
+        super().__init__(args)
+        self._scoring = self.args.get("scoringStrategy") or {}
+        self.strategy = self._scoring.get("type") or LEAST
+        shape = (self._scoring.get("requestedToCapacityRatio") or {}).get("shape") or []
+        self.score_by_percent = [_on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)]
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:
-        return requests(pod)
+        return {name: wanted for name, wanted in requests(pod).items() if wanted and not self._is_ignored(name)}
+
+    def _is_ignored(self, name: str) -> bool:
+        group, is_extended, _ = name.partition("/")
+        return bool(is_extended) and (name in self.args.get("ignoredResources", ()) or group in self.args.get("ignoredResourceGroups", ()))
 
     def filter(self, state: Amounts, pod: Object, node: NodeInfo) -> Rejection | None:
-        short = []
-        if len(node.pods) + 1 > node.allocatable.get("pods", 0) // 1000:
-            short.append("Too many pods")
-        impossible = False
-        for name, wanted in state.items():
-            have = node.allocatable.get(name, 0)
-            if wanted and wanted > have - node.requested.get(name, 0):
-                short.append(f"Insufficient {name}")
-                impossible = impossible or wanted > have
+        short = ["Too many pods"] if len(node.pods) >= node.allocatable.get("pods", 0) else []
+        short += [f"Insufficient {name}" for name, wanted in state.items() if wanted > node.allocatable.get(name, 0) - node.requested.get(name, 0)]
         if not short:
             return None
         # Evicting others cannot help when the node is too small altogether.
-        return unresolvable(*short) if impossible else unschedulable(*short)
+        return unresolvable(*short) if any(wanted > node.allocatable.get(name, 0) for name, wanted in state.items()) else unschedulable(*short)
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Amounts:
-        return ranked_requests(pod)
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, int, int]]:
+        """Resource, what the pod wants of it, weight."""
+        wanted = ranked_requests(pod)
+        return [(name, wanted.get(name, 0), weight) for name, weight in _weights(self._scoring.get("resources"), wanted).items()]
 
-    def score(self, state: Amounts, pod: Object, node: NodeInfo) -> int:
-        """The mean share that would stay free."""
-        total = 0
-        for name in _RANKED:
-            have = node.allocatable.get(name, 0)
-            used = node.ranked.get(name, 0) + state.get(name, 0)
-            total += (have - used) * MAX_SCORE // have if have and used <= have else 0
-        return total // len(_RANKED)
+    def score(self, state: list[tuple[str, int, int]], pod: Object, node: NodeInfo) -> int:
+        """The weighted mean over the resources that the node has."""
+        total = weights = 0
+        for name, wanted, weight in state:
+            if have := node.allocatable.get(name, 0):
+                used = min(node.ranked.get(name, 0) + wanted, have)
+                score = self.score_by_percent[(have - used if self.strategy == LEAST else used) * 100 // have]
+                if score or self.strategy != RATIO:
+                    total, weights = total + score * weight, weights + weight
+        if not weights:
+            return 0
+        return int(total / weights + 0.5) if self.strategy == RATIO else total // weights
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        return scores
 
-
-class NodeResourcesBalancedAllocation:
-    name = "NodeResourcesBalancedAllocation"
-
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Amounts | None:
-        wanted = requests(pod)
+class NodeResourcesBalancedAllocation(Plugin):
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        asked = requests(pod)
+        wanted = {name: asked.get(name, 0) for name in _weights(self.args.get("resources"), asked)}
         # A pod that asks for nothing balances nothing.
-        return wanted if any(wanted.get(name) for name in _RANKED) else None
+        return wanted if any(wanted.values()) else SKIP
 
     def score(self, state: Amounts, pod: Object, node: NodeInfo) -> int:
-        shares = []
-        for name in _RANKED:
-            have = node.allocatable.get(name, 0)
-            if have:
-                shares.append(min(1.0, (node.requested.get(name, 0) + state.get(name, 0)) / have))
-        deviation = abs(shares[0] - shares[1]) / 2 if len(shares) == 2 else 0.0
+        """One less the standard deviation of the shares that would be used."""
+        shares = [min(1.0, (node.requested.get(name, 0) + wanted) / have) for name, wanted in state.items() if (have := node.allocatable.get(name))]
+        deviation = 0.0
+        if len(shares) == 2:
+            deviation = abs(shares[0] - shares[1]) / 2
+        elif shares:
+            mean = sum(shares) / len(shares)
+            deviation = math.sqrt(sum((share - mean) ** 2 for share in shares) / len(shares))
         return int((1 - deviation) * MAX_SCORE)
-
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        return scores

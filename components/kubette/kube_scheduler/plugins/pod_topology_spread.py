@@ -1,127 +1,140 @@
 """Pure: PodTopologySpread: replicas spread over hostnames and zones (KEP-895; default constraints KEP-1258)."""
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
-from kubette.apimachinery import selectors
-from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.selectors import Requirement, Selector
+from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 HOSTNAME = "kubernetes.io/hostname"
-_SYSTEM_DEFAULTS = ((HOSTNAME, 3), ("topology.kubernetes.io/zone", 5))
+HARD, SOFT = "DoNotSchedule", "ScheduleAnyway"
+SKEWED = unschedulable("node(s) didn't match pod topology spread constraints")
+UNLABELLED = unresolvable("node(s) didn't match pod topology spread constraints (missing required label)")
+_SYSTEM_DEFAULTS = [
+    {"topologyKey": HOSTNAME, "maxSkew": 3, "whenUnsatisfiable": SOFT},
+    {"topologyKey": "topology.kubernetes.io/zone", "maxSkew": 5, "whenUnsatisfiable": SOFT},
+]
+_NOT_SCORED = -1
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class Constraint:
     topology_key: str
     max_skew: int
-    matches: Callable[[dict[str, str]], bool]
-    min_domains: int = 1
-    honor_affinity: bool = True
-    honor_taints: bool = False
+    selector: Selector
+    min_domains: int
+    honors_affinity: bool
+    honors_taints: bool
 
 
-@dataclass(slots=True)
-class _Counts:
-    constraints: list[Constraint]
-    pods: list[dict[str, int]] = field(default_factory=list)  # per constraint: topology value -> matching pods
+def matching_pods(selector: Selector, namespace: str, node: NodeInfo) -> int:
+    if selector.empty:
+        return 0
+    return sum(
+        meta.namespace(one) == namespace and not meta.is_being_deleted(one) and selector.matches(meta.labels(one)) for one in node.pods.values()
+    )
 
 
-def _constraints(pod: Object, action: str, has_match_label_keys: bool) -> list[Constraint]:
-    found = []
-    labels = pod["metadata"].get("labels") or {}
-    for each in pod["spec"].get("topologySpreadConstraints") or ():
-        if (each.get("whenUnsatisfiable") or "DoNotSchedule") != action:
-            continue
-        selector = dict(each.get("labelSelector") or {})
-        extra = [{"key": k, "operator": "In", "values": [labels[k]]} for k in each.get("matchLabelKeys") or () if k in labels]
-        if extra and has_match_label_keys:
-            selector["matchExpressions"] = [*(selector.get("matchExpressions") or ()), *extra]
-        matcher = selectors.from_label_selector(selector)
-        found.append(
-            Constraint(
-                each["topologyKey"],
-                each["maxSkew"],
-                matcher.matches,
-                each.get("minDomains") or 1,
-                each.get("nodeAffinityPolicy", "Honor") == "Honor",
-                each.get("nodeTaintsPolicy", "Ignore") == "Honor",
-            )
-        )
+def tolerates_node(pod: Object, node: NodeInfo) -> bool:
+    return all(taint["effect"] == "PreferNoSchedule" or tolerates(pod, taint) for taint in node.taints)
+
+
+def _pods_by_domain(constraint: Constraint, needed_keys: set[str], pod: Object, snapshot: Snapshot) -> dict[str, int]:
+    found: dict[str, int] = {}
+    for node in snapshot.nodes:
+        if (
+            needed_keys <= node.labels.keys()
+            and (not constraint.honors_affinity or node_selectors.required_matches(pod, node.labels, node.name))
+            and (not constraint.honors_taints or tolerates_node(pod, node))
+        ):
+            domain = node.labels.get(constraint.topology_key, "")
+            found[domain] = found.get(domain, 0) + matching_pods(constraint.selector, meta.namespace(pod), node)
     return found
 
 
-def _counted(constraint: Constraint, pod: Object, node: NodeInfo) -> bool:
-    if constraint.honor_affinity and not node_selectors.required_matches(pod, node.labels, node.name):
-        return False
-    hard = (t for t in node.taints if t["effect"] in ("NoSchedule", "NoExecute"))
-    return not constraint.honor_taints or all(tolerates(pod, taint) for taint in hard)
-
-
-def _count(constraints: list[Constraint], pod: Object, snapshot: Snapshot) -> _Counts:
-    namespace = pod["metadata"].get("namespace", "")
-    counts = _Counts(constraints)
-    for constraint in constraints:
-        values: dict[str, int] = {}
-        for node in snapshot.nodes:
-            value = node.labels.get(constraint.topology_key)
-            if value is None or not _counted(constraint, pod, node):
-                continue
-            values.setdefault(value, 0)
-            for other in node.pods.values():
-                metadata = other["metadata"]
-                same = metadata.get("namespace", "") == namespace and not metadata.get("deletionTimestamp")
-                if same and constraint.matches(metadata.get("labels") or {}):
-                    values[value] += 1
-        counts.pods.append(values)
-    return counts
-
-
-class PodTopologySpread:
-    name = "PodTopologySpread"
-
-    def __init__(self, has_match_label_keys: bool = True) -> None:
+class PodTopologySpread(Plugin):
+    def __init__(self, args: Object | None = None, has_match_label_keys: bool = True) -> None:
+        super().__init__(args)
         self._has_match_label_keys = has_match_label_keys
+        self._defaults = self.args.get("defaultConstraints", []) if self.args.get("defaultingType") == "List" else _SYSTEM_DEFAULTS
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> _Counts | None:
-        constraints = _constraints(pod, "DoNotSchedule", self._has_match_label_keys)
-        return _count(constraints, pod, snapshot) if constraints else None
+    def constraints(self, pod: Object, snapshot: Snapshot, action: str) -> list[Constraint]:
+        """The pod's own, or else the profile's, for the pods of its services and its controller."""
+        own = pod["spec"].get("topologySpreadConstraints")
+        given: list[Object] = [each for each in own or self._defaults if (each.get("whenUnsatisfiable") or HARD) == action]
+        siblings = snapshot.default_selector(pod) if given and not own else None
+        if siblings is not None and siblings.empty:
+            return []
+        return [
+            Constraint(
+                each["topologyKey"],
+                each["maxSkew"],
+                siblings or self._selector(each, meta.labels(pod)),
+                each.get("minDomains") or 1,
+                each.get("nodeAffinityPolicy") != "Ignore",
+                each.get("nodeTaintsPolicy") == "Honor",
+            )
+            for each in given
+        ]
 
-    def filter(self, state: _Counts | None, pod: Object, node: NodeInfo) -> Rejection | None:
-        if state is None:
-            return None
-        for constraint, pods in zip(state.constraints, state.pods, strict=True):
-            value = node.labels.get(constraint.topology_key)
-            if value is None:
-                return unresolvable("node(s) didn't match pod topology spread constraints (missing required label)")
-            fewest = 0 if len(pods) < constraint.min_domains else min(pods.values(), default=0)
-            own = int(constraint.matches(pod["metadata"].get("labels") or {}))
-            if pods.get(value, 0) + own - fewest > constraint.max_skew:
-                return unschedulable("node(s) didn't match pod topology spread constraints")
+    def _selector(self, constraint: Object, labels: dict[str, str]) -> Selector:
+        selector = selectors.from_label_selector(constraint.get("labelSelector"))
+        keys = constraint.get("matchLabelKeys") or () if self._has_match_label_keys else ()
+        alike = tuple(Requirement(key, selectors.EQUALS, (labels[key],)) for key in keys if key in labels)
+        return Selector(selector.requirements + alike, selector.matches_nothing)
+
+    def needed_keys(self, pod: Object, constraints: list[Constraint]) -> set[str]:
+        """A node without one of these labels takes no part. The system's defaults need none: a cluster without zones is spread over too."""
+        is_system = self._defaults is _SYSTEM_DEFAULTS and not pod["spec"].get("topologySpreadConstraints")
+        return set() if is_system else {each.topology_key for each in constraints}
+
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+        constraints = self.constraints(pod, snapshot, HARD)
+        state = []
+        for constraint in constraints:
+            pods = _pods_by_domain(constraint, self.needed_keys(pod, constraints), pod, snapshot)
+            state.append((constraint, pods, 0 if len(pods) < constraint.min_domains else min(pods.values())))
+        return state or SKIP
+
+    def filter(self, state: list[tuple[Constraint, dict[str, int], int]], pod: Object, node: NodeInfo) -> Rejection | None:
+        for constraint, pods, fewest in state:
+            domain = node.labels.get(constraint.topology_key)
+            if domain is None:
+                return UNLABELLED
+            if pods.get(domain, 0) + constraint.selector.matches(meta.labels(pod)) - fewest > constraint.max_skew:
+                return SKEWED
         return None
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> _Counts | None:
-        constraints = _constraints(pod, "ScheduleAnyway", self._has_match_label_keys)
-        if not constraints and not pod["spec"].get("topologySpreadConstraints"):
-            matches = snapshot.default_selector(pod)
-            if matches is not None:
-                constraints = [Constraint(key, skew, matches) for key, skew in _SYSTEM_DEFAULTS if any(key in node.labels for node in nodes)]
-        return _count(constraints, pod, snapshot) if constraints else None
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        """By node: matching pods in its domains, which weigh more where there are many domains. The fewer the better."""
+        constraints = self.constraints(pod, snapshot, SOFT)
+        needed = self.needed_keys(pod, constraints)
+        crowding = {node: 0.0 for node in nodes if needed <= node.labels.keys()}
+        for constraint in constraints:
+            key = constraint.topology_key
+            if key == HOSTNAME:
+                domains, pods = len(crowding), {node: matching_pods(constraint.selector, meta.namespace(pod), node) for node in crowding}
+            else:
+                counted = _pods_by_domain(constraint, needed, pod, snapshot)
+                domains = len({node.labels.get(key, "") for node in crowding})
+                pods = {node: counted.get(node.labels.get(key, ""), 0) for node in crowding}
+            for node in crowding:
+                if key in node.labels:
+                    crowding[node] += pods[node] * math.log(domains + 2) + (constraint.max_skew - 1)
+        return crowding if constraints else SKIP
 
-    def score(self, state: _Counts, pod: Object, node: NodeInfo) -> int:
-        """Matching pods in the node's domains, each weighted by how many domains there are: the fewer the better."""
-        total = 0.0
-        for constraint, pods in zip(state.constraints, state.pods, strict=True):
-            value = node.labels.get(constraint.topology_key)
-            if value is not None:
-                total += pods.get(value, 0) * (len(pods) + 2) + constraint.max_skew - 1
-        return round(total)
+    def score(self, state: dict[NodeInfo, float], pod: Object, node: NodeInfo) -> int:
+        return int(state[node] + 0.5) if node in state else _NOT_SCORED
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        lowest, highest = min(scores.values()), max(scores.values())
-        if highest == 0:
-            return dict.fromkeys(scores, MAX_SCORE)
-        return {name: MAX_SCORE * (highest + lowest - score) // highest for name, score in scores.items()}
+        scored = {name: score for name, score in scores.items() if score != _NOT_SCORED}
+        lowest, highest = min(scored.values(), default=0), max(scored.values(), default=0)
+        return dict.fromkeys(scores, 0) | {
+            name: MAX_SCORE * (highest + lowest - score) // highest if highest else MAX_SCORE for name, score in scored.items()
+        }

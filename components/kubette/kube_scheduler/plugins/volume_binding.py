@@ -9,7 +9,7 @@ from typing import Any
 
 from kubette.api import node_selectors, volumes
 from kubette.apimachinery import meta
-from kubette.kube_scheduler.framework import Rejection, Snapshot, Storage, unresolvable
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
@@ -35,10 +35,10 @@ class Choice:
     provision: tuple[Object, ...] = ()
 
 
-class VolumeBinding:
-    name = "VolumeBinding"
-
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Wanted | Rejection:
+class VolumeBinding(Plugin):
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+        if not volumes.claims_of(pod):
+            return SKIP
         storage = snapshot.storage
         bound, waiting, immediate = [], [], False
         made_for_pod = volumes.ephemeral_claims(pod)

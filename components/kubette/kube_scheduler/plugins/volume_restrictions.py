@@ -3,18 +3,18 @@
 Its other half, about disks of clouds that one node may attach, has no meaning here: no machine can attach one.
 """
 
+from typing import Any
+
 from kubette.api import volumes
 from kubette.apimachinery import meta
-from kubette.kube_scheduler.framework import Rejection, Snapshot, unschedulable
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 IN_USE = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
 
 
-class VolumeRestrictions:
-    name = "VolumeRestrictions"
-
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> bool | Rejection:
+class VolumeRestrictions(Plugin):
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
         """Whether a claim of the pod's is taken. No reason to refuse the pod at once: preemption may free it."""
         namespace = meta.namespace(pod)
         alone = set()
@@ -23,7 +23,7 @@ class VolumeRestrictions:
             if claim is not None and "ReadWriteOncePod" in (claim["spec"].get("accessModes") or ()):
                 alone.add(name)
         if not alone:
-            return False
+            return SKIP
         others = (one for node in snapshot.nodes for one in node.pods.values() if meta.namespace(one) == namespace)
         return any(not alone.isdisjoint(volumes.claims_of(one)) for one in others)
 

@@ -1,0 +1,20 @@
+"""Pure: what a plugin's array form is given, and what it answers.
+
+A filter yields masks over all rows, each with its reason; a node's first one counts. A scorer is given the rows that fit and answers their normalized
+scores, or None where the plugin would skip the pod.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from kubette.kube_scheduler.arrays.table import Array, Table
+from kubette.kube_scheduler.framework import Rejection, Snapshot
+from kubette.kube_scheduler.node_info import Object
+
+Refusals = Iterator[tuple[Array, Rejection]]
+
+
+class Cycle(NamedTuple):
+    pod: Object
+    snapshot: Snapshot
+    table: Table

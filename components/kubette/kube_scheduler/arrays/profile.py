@@ -1,0 +1,87 @@
+"""Pure: a profile that answers from the table. A plugin without an array form (volumes, a user's own) is asked about the nodes that are left."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from kubette.kube_scheduler.arrays import placement, resources, topology
+from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
+from kubette.kube_scheduler.arrays.table import Array, Table
+from kubette.kube_scheduler.framework import SKIP, Plugin, Profile, Rejection, Snapshot, refused_everywhere, scores_of
+from kubette.kube_scheduler.node_info import NodeInfo, Object
+
+_FILTERS: dict[str, Callable[[Any, Cycle], Refusals]] = {
+    "NodeUnschedulable": placement.filter_by_state,
+    "NodePorts": placement.filter_by_state,
+    "TaintToleration": placement.filter_taints,
+    "NodeAffinity": placement.filter_affinity,
+    "NodeResourcesFit": resources.filter_fit,
+    "PodTopologySpread": topology.filter_spread,
+    "InterPodAffinity": topology.filter_affinity,
+}
+_SCORERS: dict[str, Callable[[Any, Cycle, Array], Array | None]] = {
+    "TaintToleration": placement.score_taints,
+    "NodeAffinity": placement.score_affinity,
+    "ImageLocality": placement.score_images,
+    "NodeResourcesFit": resources.score_fit,
+    "NodeResourcesBalancedAllocation": resources.score_balance,
+    "PodTopologySpread": topology.score_spread,
+    "InterPodAffinity": topology.score_affinity,
+}
+
+
+@dataclass(frozen=True)
+class ArrayProfile(Profile):
+    """`table` observes the cache that the snapshots are of."""
+
+    table: Table
+
+    def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+        table = self.table
+        cycle, left = Cycle(pod, snapshot, table), table.everywhere(nodes is snapshot.nodes)
+        if nodes is not snapshot.nodes:
+            left[table.rows_of(nodes)] = True
+        found: dict[str, Rejection] = {}
+        for plugin in self.filters:
+            at_once = _FILTERS.get(plugin.name)
+            for mask, rejection in at_once(plugin, cycle) if at_once else _node_by_node(plugin, cycle, left):
+                (rows,) = (mask & left).nonzero()
+                if len(rows):
+                    found |= dict.fromkeys([table.nodes[row].name for row in rows.tolist()], rejection.by(plugin.name))
+                    left[rows] = False
+        return found
+
+    def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+        return {name: scores.tolist() for name, scores in self._weighted(pod, snapshot, nodes)}
+
+    def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
+        totals: list[int] = sum((scores for _, scores in self._weighted(pod, snapshot, nodes)), np.zeros(len(nodes), np.int64)).tolist()
+        return totals
+
+    def _weighted(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Iterator[tuple[str, Array]]:
+        cycle, rows = Cycle(pod, snapshot, self.table), self.table.rows_of(nodes)
+        for plugin, weight in self.scorers:
+            if at_once := _SCORERS.get(plugin.name):
+                if (scores := at_once(plugin, cycle, rows)) is not None:
+                    yield plugin.name, scores * weight
+            elif (by_name := scores_of(plugin, pod, snapshot, nodes)) is not None:
+                yield plugin.name, np.array([by_name[node.name] for node in nodes]) * weight
+
+
+def _node_by_node(plugin: Plugin, cycle: Cycle, left: Array) -> Refusals:
+    pod, snapshot, table = cycle
+    state = plugin.pre_filter(pod, snapshot)
+    if isinstance(state, Rejection):
+        raise refused_everywhere(state.by(plugin.name), snapshot)
+    if state is SKIP:
+        return
+    refused: dict[Rejection, list[int]] = {}
+    for row in left.nonzero()[0].tolist():
+        if (rejection := plugin.filter(state, pod, table.nodes[row])) is not None:
+            refused.setdefault(rejection, []).append(row)
+    for rejection, rows in refused.items():
+        mask = table.everywhere(False)
+        mask[rows] = True
+        yield mask, rejection

@@ -1,0 +1,98 @@
+"""Pure: the fields of KubeSchedulerConfiguration and of its plugins' arguments (upstream: pkg/scheduler/apis/config)."""
+
+import base64
+from typing import Any
+
+from kubette.component_base.config_shape import Between, Required, duration
+from kubette.kube_scheduler.plugins import node_resources, pod_topology_spread
+
+POINTS = ("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score", "reserve", "permit", "preBind", "bind", "postBind")
+
+
+def _pem(text: str) -> str:
+    return base64.b64decode(text).decode()
+
+
+_PERCENT = Between(0, 100)
+_PLUGINS = [{"name": Required(str), "weight": Between(0)}]
+_EXTENDER = {
+    "urlPrefix": Required(str),
+    **dict.fromkeys(("filterVerb", "preemptVerb", "prioritizeVerb", "bindVerb"), str),
+    **dict.fromkeys(("enableHTTPS", "nodeCacheCapable", "ignorable"), bool),
+    "weight": Between(0),
+    "httpTimeout": duration,
+    "managedResources": [{"name": Required(str), "ignoredByScheduler": bool}],
+    "tlsConfig": {
+        "insecure": bool,
+        **dict.fromkeys(("serverName", "certFile", "keyFile", "caFile"), str),
+        **dict.fromkeys(("certData", "keyData", "caData"), _pem),
+    },
+}
+CONFIGURATION = {
+    "apiVersion": str,
+    "kind": str,
+    "clientConnection": {"kubeconfig": str, "acceptContentTypes": str, "contentType": str, "qps": float, "burst": Between(0)},
+    "leaderElection": {
+        "leaderElect": bool,
+        **dict.fromkeys(("leaseDuration", "renewDeadline", "retryPeriod"), duration),
+        **dict.fromkeys(("resourceLock", "resourceName", "resourceNamespace"), str),
+    },
+    **dict.fromkeys(("enableProfiling", "enableContentionProfiling", "delayCacheUntilActive"), bool),
+    **dict.fromkeys(("parallelism", "podInitialBackoffSeconds", "podMaxBackoffSeconds"), Between(1)),
+    "percentageOfNodesToScore": _PERCENT,
+    "profiles": [
+        {
+            "schedulerName": str,
+            "percentageOfNodesToScore": _PERCENT,
+            "plugins": {point: {"enabled": _PLUGINS, "disabled": _PLUGINS} for point in (*POINTS, "multiPoint")},
+            "pluginConfig": [{"name": Required(str), "args": dict}],
+        }
+    ],
+    "extenders": [_EXTENDER],
+}
+# A valid file is taken; the log says which of its fields have nothing to act on here.
+WITHOUT_EFFECT = {
+    "parallelism": "all nodes are decided at once",
+    "delayCacheUntilActive": "only the leader has a cache",
+    **dict.fromkeys(("enableProfiling", "enableContentionProfiling"), "there is no Go runtime to profile"),
+    **dict.fromkeys(("acceptContentTypes", "contentType"), "the client speaks JSON"),
+    **dict.fromkeys(("filterTimeout", "bindingTimeout"), "no device is allocated"),
+    "shape": "no driver reports its capacity",
+}
+
+_RESOURCES = [{"name": Required(str), "weight": _PERCENT}]
+_SHAPE = [{"utilization": _PERCENT, "score": Between(0, node_resources.SHAPE_SCORE_MAX)}]
+_TERM = {
+    "matchExpressions": [{"key": Required(str), "operator": Required(("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt")), "values": [str]}],
+    "matchFields": [{"key": Required(("metadata.name",)), "operator": Required(("In", "NotIn")), "values": Required([str])}],
+}
+ARGUMENTS: dict[str, dict[str, Any]] = {
+    "DefaultPreemption": {"minCandidateNodesPercentage": _PERCENT, "minCandidateNodesAbsolute": Between(0)},
+    "DynamicResources": {"filterTimeout": duration, "bindingTimeout": duration},
+    "InterPodAffinity": {"hardPodAffinityWeight": _PERCENT, "ignorePreferredTermsOfExistingPods": bool},
+    "NodeAffinity": {
+        "addedAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [_TERM]},
+            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": Required(_PERCENT), "preference": Required(_TERM)}],
+        }
+    },
+    "NodeResourcesBalancedAllocation": {"resources": [{"name": Required(str), "weight": Between(0, 1)}]},
+    "NodeResourcesFit": {
+        "ignoredResources": [str],
+        "ignoredResourceGroups": [str],
+        "scoringStrategy": {"type": Required(node_resources.STRATEGIES), "resources": _RESOURCES, "requestedToCapacityRatio": {"shape": _SHAPE}},
+    },
+    "PodTopologySpread": {
+        "defaultingType": ("System", "List"),
+        "defaultConstraints": [
+            {
+                "topologyKey": Required(str),
+                "maxSkew": Required(Between(1)),
+                "whenUnsatisfiable": Required((pod_topology_spread.HARD, pod_topology_spread.SOFT)),
+                "minDomains": Between(1),
+                **dict.fromkeys(("nodeAffinityPolicy", "nodeTaintsPolicy"), ("Honor", "Ignore")),
+            }
+        ],
+    },
+    "VolumeBinding": {"bindTimeoutSeconds": Between(0), "shape": _SHAPE},
+}

@@ -1,0 +1,161 @@
+"""Where a pod belongs: keeps the picture of the cluster up to date, and asks plugins and extenders. It writes nothing (upstream: schedulePod)."""
+
+import os
+import random
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TypeVar
+
+from kubette.apimachinery import meta, selectors
+from kubette.client import resources
+from kubette.client.informer import Handler, Informer, InformerFactory
+from kubette.client.store import by_namespace
+from kubette.component_base import logs
+from kubette.kube_scheduler import preemption
+from kubette.kube_scheduler.cache import Cache
+from kubette.kube_scheduler.extenders import Extender
+from kubette.kube_scheduler.framework import FitError, Profile, Rejection, SchedulingError, Snapshot, Storage, remaining
+from kubette.kube_scheduler.node_info import NodeInfo, Object, is_terminal
+from kubette.kube_scheduler.nominations import Nominations
+from kubette.kube_scheduler.profiles import Policy
+
+log = logs.logger(__name__)
+
+T = TypeVar("T")
+
+STORAGE = (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES, resources.STORAGECLASSES)
+ARRAYS_FROM_NODES = 20  # with fewer, one node after another is as fast, and numpy's 15 MB are saved
+_CONTROLLERS = (resources.REPLICASETS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)
+_SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
+
+
+class Decider:
+    def __init__(self, factory: InformerFactory, extenders: Sequence[Extender] = ()) -> None:
+        self.cache, self.nominations = Cache(), Nominations()
+        self._extenders, self._rng = extenders, random.Random()
+        self._on_arrays: Callable[[Profile], Profile] | None = None
+        self._namespace_labels = _mirror(factory.informer(resources.NAMESPACES), meta.labels)
+        self._storage = Storage(*(_mirror(factory.informer(resource), lambda one: one) for resource in STORAGE))
+        self._budgets = factory.informer(resources.PODDISRUPTIONBUDGETS)
+        self._services = factory.informer(resources.SERVICES, indexers={"namespace": by_namespace})
+        self._controllers = {resource.kind: factory.informer(resource) for resource in _CONTROLLERS}
+        cache = self.cache
+        factory.informer(resources.NODES).add_handler(
+            Handler(cache.set_node, lambda _, new: cache.set_node(new), lambda old: cache.remove_node(meta.name(old)))
+        )
+        factory.informer(resources.PODS).add_handler(Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted))
+
+    def _pod(self, old: Object | None, pod: Object) -> None:
+        key, node = meta.key(pod), pod["spec"].get("nodeName")
+        if node:
+            self.cache.set_pod(pod)
+        if node or is_terminal(pod) or meta.is_being_deleted(pod) or self.cache.is_assumed(key):
+            self.nominations.remove(key)
+        else:
+            self.nominations.follow(old, pod)
+
+    def _pod_deleted(self, pod: Object) -> None:
+        self.nominations.remove(meta.key(pod))
+        self.cache.remove_pod(meta.key(pod))
+
+    def snapshot(self) -> Snapshot:
+        """A view, not a copy: it holds until the next await."""
+        return Snapshot(self.cache.nodes(), self._namespace_labels, self._default_selector, self._storage)
+
+    def _default_selector(self, pod: Object) -> selectors.Selector:
+        """Matches the pods that belong together with this one: by its services and its controller."""
+        namespace, labels = meta.namespace(pod), meta.labels(pod).items()
+        served = ((service.get("spec") or {}).get("selector") for service in self._services.store.by_index("namespace", namespace))
+        found = [{"matchLabels": selector} for selector in served if selector and selector.items() <= labels]
+        owner = meta.controller_of(pod)
+        if owner and (informer := self._controllers.get(owner["kind"])) and (controller := informer.get(f"{namespace}/{owner['name']}")):
+            selector = controller["spec"].get("selector") or {}
+            found.append({"matchLabels": selector} if owner["kind"] == "ReplicationController" else selector)
+        return selectors.Selector(tuple(each for one in found for each in selectors.from_label_selector(one).requirements))
+
+    def profile(self, policy: Policy) -> Profile:
+        if self._on_arrays is None:
+            if len(self.cache.nodes()) < ARRAYS_FROM_NODES:
+                return policy.profile
+            os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # no matrix is multiplied here; it would start a thread for each core
+            from kubette.kube_scheduler.arrays.profile import ArrayProfile
+            from kubette.kube_scheduler.arrays.table import Table
+
+            self.cache.observe(table := Table())
+            self._on_arrays = lambda plain: ArrayProfile(plain.filters, plain.scorers, table)
+        return self._on_arrays(policy.profile)
+
+    def extenders_of(self, pod: Object, verb: str) -> list[Extender]:
+        return [one for one in self._extenders if one.is_asked(pod, verb)]
+
+    async def filter(self, policy: Policy, pod: Object) -> tuple[list[NodeInfo], dict[str, Rejection]]:
+        """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
+        profile, snapshot = self.profile(policy), self.snapshot()
+        with self.nominations.seen_by(pod, self.cache.node) as has_guests:
+            refused = profile.rejections(pod, snapshot, snapshot.nodes)
+        if has_guests:
+            # Who was promised a place may not come after all: what fits beside them must fit without them too (an affinity may have counted on them).
+            refused = profile.rejections(pod, snapshot, snapshot.nodes) | refused
+        for extender in self.extenders_of(pod, "filterVerb"):
+            refused |= await _answer(extender.filter(pod, remaining(snapshot, refused)), extender.is_ignorable, {})
+            snapshot = Snapshot([node for node in snapshot.nodes if self.cache.node(node.name) is node])
+        return remaining(snapshot, refused), refused
+
+    async def extenders_scores(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+        """One that fails has no opinion."""
+        return {one.name: await _answer(one.prioritize(pod, nodes), True, [0] * len(nodes)) for one in self.extenders_of(pod, "prioritizeVerb")}
+
+    async def choose(self, policy: Policy, pod: Object) -> str:
+        """Raises FitError and SchedulingError."""
+        fitting, _ = await self.filter(policy, pod)
+        promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
+        if promised is not None and promised in fitting:
+            return promised.name
+        if len(fitting) == 1:
+            return fitting[0].name
+        snapshot = self.snapshot()
+        if len(fitting) > (enough := max(_SCORED_NODES_MIN, len(snapshot.nodes) * policy.percentage_to_score // 100)):
+            fitting = self._rng.sample(fitting, enough)
+        totals = self.profile(policy).totals(pod, snapshot, fitting)
+        for scores in (await self.extenders_scores(pod, fitting)).values():
+            totals = [total + score for total, score in zip(totals, scores, strict=True)]
+        best = max(totals)
+        return self._rng.choice([node for node, total in zip(fitting, totals, strict=True) if total == best]).name
+
+    async def make_room(self, policy: Policy, pod: Object, failure: FitError) -> preemption.Candidate | None:
+        """Who would have to go; if nobody can, `failure` is told why. Raises SchedulingError."""
+        profile, snapshot = self.profile(policy), self.snapshot()
+        if not snapshot.nodes or "DefaultPreemption" not in policy.enabled["postFilter"]:
+            return None
+        promised, args = self.nominations.node_of(meta.key(pod)), policy.arguments.get("DefaultPreemption")
+        with self.nominations.seen_by(pod, self.cache.node):
+            verdict = preemption.preempt(profile, pod, snapshot, failure, self._budgets.list(), promised, args)
+        failure.post_filter, candidates = verdict.message, verdict.candidates
+        for extender in self.extenders_of(pod, "preemptVerb"):
+            if candidates:
+                candidates = await _answer(extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates)
+        return min(candidates, key=preemption.cost, default=None)
+
+
+async def _answer(asking: Awaitable[T], is_ignorable: bool, otherwise: T) -> T:
+    try:
+        return await asking
+    except SchedulingError as error:
+        if not is_ignorable:
+            raise
+        log.info("Skipped an extender that failed", err=error)
+        return otherwise
+
+
+def _mirror(informer: Informer, part: Callable[[Object], T]) -> dict[str, T]:
+    """A part of each of its objects, by key, kept up to date."""
+    found: dict[str, T] = {}
+
+    def changed(obj: Object) -> None:
+        key = meta.key(obj)
+        if (now := informer.get(key)) is None:
+            found.pop(key, None)
+        else:
+            found[key] = part(now)
+
+    informer.on_change(changed)
+    return found

@@ -1,0 +1,68 @@
+"""Plugins of other Python packages: subclasses of `framework.Plugin`, named in the entry-point group `kubette.scheduler_plugins`.
+
+What such a plugin raises, or answers against the rules, is an error of that one pod's attempt; the scheduler goes on.
+"""
+
+import operator
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from kubette.kube_scheduler.framework import MAX_SCORE, Plugin, Rejection, SchedulingError, Snapshot
+from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.profiles import ProfileError
+
+GROUP = "kubette.scheduler_plugins"
+
+T = TypeVar("T")
+
+
+def load(name: str, args: Object) -> Plugin | None:
+    """None when no installed package has it. Raises ProfileError."""
+    from importlib import metadata
+
+    for entry_point in metadata.entry_points(group=GROUP, name=name):
+        try:
+            plugin = entry_point.load()(args)
+            if not isinstance(plugin, Plugin):
+                raise TypeError(f"{entry_point.value} is no subclass of {Plugin.__module__}.Plugin")
+            return _Guarded(name, plugin)
+        except Exception as error:
+            raise ProfileError(f'initializing plugin "{name}": {type(error).__name__}: {error}') from error
+    return None
+
+
+class _Guarded(Plugin):
+    def __init__(self, name: str, plugin: Plugin) -> None:
+        super().__init__(plugin.args)
+        self.name, self.is_filter, self.is_scorer, self._plugin = name, plugin.is_filter, plugin.is_scorer, plugin
+
+    def _run(self, point: str, method: Callable[..., T], *arguments: Any) -> T:
+        try:
+            return method(*arguments)
+        except Exception as error:
+            raise SchedulingError(f'running {point} plugin "{self.name}": {type(error).__name__}: {error}') from error
+
+    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+        return self._run("PreFilter", self._plugin.pre_filter, pod, snapshot)
+
+    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None:
+        answer = self._run("Filter", self._plugin.filter, state, pod, node)
+        if answer is None or isinstance(answer, Rejection):
+            return answer
+        raise SchedulingError(f'plugin "{self.name}" returns {answer!r}, it should return None, unschedulable(...) or unresolvable(...)')
+
+    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+        return self._run("PreScore", self._plugin.pre_score, pod, snapshot, nodes)
+
+    def score(self, state: Any, pod: Object, node: NodeInfo) -> int:
+        return self._run("Score", self._plugin.score, state, pod, node)
+
+    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+        answer = self._run("NormalizeScore", self._plugin.normalize, state, dict(scores))
+        normalized = self._run("Score", lambda: {name: operator.index(answer[name]) for name in scores})
+        for score in normalized.values():
+            if not 0 <= score <= MAX_SCORE:
+                raise SchedulingError(
+                    f'plugin "{self.name}" returns an invalid score {score}, it should in the range of [0, {MAX_SCORE}] after normalizing'
+                )
+        return normalized

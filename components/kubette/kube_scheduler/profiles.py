@@ -1,0 +1,105 @@
+"""Pure: from an entry of `profiles` to its plugins: upstream's, in upstream's order and with its weights, as the entry changes them."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from kubette.api.releases import Release
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_scheduler.config_fields import POINTS
+from kubette.kube_scheduler.framework import Plugin, Profile
+from kubette.kube_scheduler.node_info import Object
+from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
+from kubette.kube_scheduler.plugins.image_locality import ImageLocality
+from kubette.kube_scheduler.plugins.inter_pod_affinity import InterPodAffinity
+from kubette.kube_scheduler.plugins.node_placement import NodeAffinity, NodeName, NodePorts, NodeUnschedulable
+from kubette.kube_scheduler.plugins.node_resources import NodeResourcesBalancedAllocation, NodeResourcesFit
+from kubette.kube_scheduler.plugins.pod_topology_spread import PodTopologySpread
+from kubette.kube_scheduler.plugins.taint_toleration import TaintToleration
+from kubette.kube_scheduler.plugins.volume_binding import VolumeBinding
+from kubette.kube_scheduler.plugins.volume_restrictions import VolumeRestrictions
+from kubette.kube_scheduler.plugins.volume_zone import VolumeZone
+
+DEFAULT_SCHEDULER = "default-scheduler"
+_FILTERS, _SCORES, _BINDS = ("preFilter", "filter"), ("preScore", "score"), ("reserve", "preBind")
+_POINTS_OF: dict[str, tuple[str, ...]] = {
+    "SchedulingGates": ("preEnqueue",),
+    "PrioritySort": ("queueSort",),
+    "NodeUnschedulable": ("filter",),
+    "NodeName": ("filter",),
+    "TaintToleration": ("filter", *_SCORES),
+    "NodeAffinity": _FILTERS + _SCORES,
+    "NodePorts": _FILTERS,
+    "NodeResourcesFit": _FILTERS + _SCORES,
+    "VolumeRestrictions": _FILTERS,
+    "NodeVolumeLimits": _FILTERS,  # a name only: no CSI driver runs here that could have a limit
+    "VolumeBinding": _FILTERS + _SCORES + _BINDS,
+    "VolumeZone": _FILTERS,
+    "PodTopologySpread": _FILTERS + _SCORES,
+    "InterPodAffinity": _FILTERS + _SCORES,
+    "DynamicResources": ("preEnqueue", "postFilter", *_FILTERS, *_BINDS),
+    "DefaultPreemption": ("preEnqueue", "postFilter"),
+    "NodeResourcesBalancedAllocation": _SCORES,
+    "ImageLocality": ("score",),
+    "DefaultBinder": ("bind",),
+}
+_WEIGHTS = {"TaintToleration": 3, "NodeAffinity": 2, "PodTopologySpread": 2, "InterPodAffinity": 2}
+_MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
+    *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeResourcesBalancedAllocation),
+    *(VolumeRestrictions, VolumeBinding, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
+)
+
+
+class ProfileError(Exception):
+    """The entry asks for what cannot be."""
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """All that is said of one scheduler name."""
+
+    name: str
+    profile: Profile
+    enabled: dict[str, dict[str, int]]  # extension point -> plugin -> weight
+    arguments: dict[str, Object]
+    percentage_to_score: int
+
+
+def build(entry: Object, release: Release, features: FeatureGates, load: Callable[[str, Object], Plugin | None] = lambda *_: None) -> Policy:
+    """`load` makes a plugin that is not upstream's, of its name and arguments. Raises ProfileError."""
+    arguments = {one["name"]: one.get("args", {}) for one in entry.get("pluginConfig", ())}
+    made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
+    made += [TaintToleration(release), PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"])]
+    plugins, points_of, changes = {one.name: one for one in made}, dict(_POINTS_OF), entry.get("plugins", {})
+    for point, change in changes.items():
+        interface = f"{point[0].upper()}{point[1:]}Plugin"
+        for name in _named(change, "enabled"):
+            if name not in points_of:
+                if (own := load(name, arguments.get(name, {}))) is None:
+                    raise ProfileError(f'{interface} "{name}" does not exist')
+                plugins[name], points_of[name] = own, _FILTERS * own.is_filter + _SCORES * own.is_scorer
+            if point not in ("multiPoint", *points_of[name]):
+                raise ProfileError(f'plugin "{name}" does not extend {interface} plugin')
+    defaults = {name: _WEIGHTS.get(name, 1) for name in _POINTS_OF if name != "DynamicResources" or features["DynamicResourceAllocation"]}
+    everywhere = _kept(defaults, changes.get("multiPoint", {})) | _named(changes.get("multiPoint", {}), "enabled")
+    enabled = {}
+    for point in POINTS:
+        inherited = _kept({name: weight for name, weight in everywhere.items() if point in points_of[name]}, changes.get(point, {}))
+        named = _named(changes.get(point, {}), "enabled")
+        # Those that are named again come first, new ones last.
+        enabled[point] = {name: weight for name, weight in named.items() if name in inherited} | inherited | named
+    name = entry.get("schedulerName") or DEFAULT_SCHEDULER
+    if not enabled["queueSort"]:
+        raise ProfileError(f'only one queue sort plugin required for profile with scheduler name "{name}", but got 0')
+    if not enabled["bind"]:
+        raise ProfileError(f'at least one bind plugin is needed for profile with scheduler name "{name}"')
+    filters = [plugins[one] for one in enabled["filter"] if one in plugins]
+    scorers = [(plugins[one], weight) for one, weight in enabled["score"].items() if plugins[one].is_scorer]
+    return Policy(name, Profile(filters, scorers), enabled, arguments, entry.get("percentageOfNodesToScore") or 100)
+
+
+def _named(change: Object, which: str) -> dict[str, int]:
+    return {one["name"]: one.get("weight") or 1 for one in change.get(which, ())}
+
+
+def _kept(plugins: dict[str, int], change: Object) -> dict[str, int]:
+    return {name: weight for name, weight in plugins.items() if _named(change, "disabled").keys().isdisjoint((name, "*"))}

@@ -1,0 +1,65 @@
+"""What a KubeSchedulerConfiguration makes of the plugins, and what is said of a wrong one."""
+
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import apiserver
+from kubette.component_base.run import StartupError
+from kubette.kube_scheduler import config
+from kubette.kube_scheduler.framework import Snapshot, Storage
+from kubette.kube_scheduler.plugins.volume_zone import VolumeZone
+from unit.kube_scheduler.test_decisions import PROFILE, node, pod
+
+HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+MISTAKES = {
+    "paralelism: 2": 'strict decoding error: unknown field "paralelism"',
+    "profiles: [{plugins: {scores: {}}}]": 'unknown field "profiles[0].plugins.scores"',
+    "percentageOfNodesToScore: 101": "percentageOfNodesToScore: Invalid value: 101: not in valid range",
+    "podInitialBackoffSeconds: 11": "podMaxBackoffSeconds: Invalid value: 10: must be greater than or equal to PodInitialBackoffSeconds",
+    "leaderElection: {leaseDuration: soon}": 'time: invalid duration "soon"',
+    "profiles: [{schedulerName: a}, {schedulerName: a}]": "profiles[1].schedulerName: Duplicate value",
+    "profiles: [{plugins: {score: {enabled: [{name: Nope}]}}}]": 'scheduler name default-scheduler: ScorePlugin "Nope" does not exist',
+    "profiles: [{plugins: {score: {enabled: [{name: NodePorts}]}}}]": 'plugin "NodePorts" does not extend ScorePlugin plugin',
+    "profiles: [{plugins: {bind: {disabled: [{name: '*'}]}}}]": "at least one bind plugin is needed for profile",
+    "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {type: Best}}}]}]": 'type: Unsupported value: "Best"',
+    "extenders: [{urlPrefix: 'http://127.0.0.1:1', prioritizeVerb: p}]": "extenders[0].weight: Invalid value: 0: must have a positive weight",
+}
+
+
+def load(file: Path) -> config.Config:
+    return config.load(config.flag_set().parse([f"--config={file}"]))
+
+
+def upstream(*flags: str) -> str:
+    command = [*apiserver.real("kube-scheduler"), "--master=http://127.0.0.1:1", "--secure-port=0", *flags]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60).stderr.replace("\\", "")
+
+
+@pytest.mark.parametrize("text", MISTAKES)
+def test_a_mistake_is_named(text: str, tmp_path: Path) -> None:
+    (file := tmp_path / "config.yaml").write_text(HEAD + text)
+    with pytest.raises(StartupError, match=re.escape(MISTAKES[text])):
+        load(file)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("kube-scheduler")
+def test_upstream_has_the_same_words_and_the_same_defaults(tmp_path: Path) -> None:
+    file, defaults = tmp_path / "config.yaml", tmp_path / "defaults.yaml"
+    for text, words in MISTAKES.items():
+        file.write_text(HEAD + text)
+        assert words in upstream(f"--config={file}", f"--write-config-to={defaults}")
+    upstream(f"--write-config-to={defaults}")
+    written = load(defaults).policies["default-scheduler"].profile
+    assert [(plugin.name, weight) for plugin, weight in written.scorers] == [(plugin.name, weight) for plugin, weight in PROFILE.scorers]
+
+
+def test_a_volume_of_some_zones_is_reached_from_those() -> None:
+    zone, plugin = "topology.kubernetes.io/zone", VolumeZone()
+    storage = Storage({"default/data": {"spec": {"volumeName": "disk"}}}, {"disk": {"metadata": {"labels": {zone: "a__b"}}}})
+    user = pod("db", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+    state = plugin.pre_filter(user, Snapshot([], storage=storage))
+    assert [plugin.filter(state, user, node("n", **labels)) is None for labels in ({zone: "b"}, {zone: "c"}, {})] == [True, False, True]
