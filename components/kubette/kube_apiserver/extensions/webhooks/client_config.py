@@ -64,7 +64,8 @@ def _unparsable(parts: re.Match[str]) -> str:
 
 
 def _service(service: Object, path: str) -> Errors:
-    errors = [field_errors.required(child(path, name)) for name in ("name", "namespace") if not service.get(name)]
+    # Upstream mistakes the two for each other.
+    errors = [field_errors.required(child(path, blamed)) for name, blamed in (("namespace", "name"), ("name", "namespace")) if not service.get(name)]
     port, given = service.get("port", 443), service.get("path") or "/"
     errors += [field_errors.invalid(child(path, "port"), port, f"port is not valid: {text}") for text in names.port_number(port)]
     if given == "/":

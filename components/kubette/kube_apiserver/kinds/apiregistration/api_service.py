@@ -32,7 +32,7 @@ class APIServiceStrategy(Strategy):
         text = f'must be `spec.version+"."+spec.group`: "{version}.{group}"'
         for name in ("generateName", "name"):
             given = (obj.get("metadata") or {}).get(name)
-            if given and given != f"{version}.{group}":
+            if given and not names.path_segment(given) and given != f"{version}.{group}":
                 errors.append(field_errors.invalid(f"metadata.{name}", given, text))
         if not group and version != "v1":
             errors.append(field_errors.required("spec.group", "only v1 may have an empty group and it better be legacy kube"))
