@@ -77,4 +77,6 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
         init["certificateKey"] = certificate_key
         document["controlPlaneEndpoint"] = cluster.endpoint
     kubelet = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", **spec.DISK_IS_SHARED}
-    return [init, document, kubelet]
+    # Upstream's kube-proxy would size the kernel's table of connections, which is the host's; in a pod it sees past the machine's files for that.
+    proxy = {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "conntrack": {"maxPerCore": 0}}
+    return [init, document, kubelet, *([proxy] if cluster.has_containerd else [])]
