@@ -16,6 +16,7 @@ from kubette.init.service_spec import ServiceSpec, UnitSpec
 from kubette.init.timer_spec import TimerSpec
 from kubette.stdx import saved_text
 
+CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")  # of `systemctl set-property`, and with --runtime
 SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system")
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
 # Where `systemctl enable` links to, and transient units would be.
@@ -30,7 +31,7 @@ def search_path() -> tuple[str, ...]:
     # Not os.path.ismount: a bind mount may be on the same device as its parent.
     with open("/proc/self/mountinfo") as file:
         own = any(line.split()[4] == VENDOR_DIRECTORY for line in file)
-    return (*SEARCH_PATH, VENDOR_DIRECTORY) if own else SEARCH_PATH
+    return (*CONTROL_DIRECTORIES, *SEARCH_PATH, *([VENDOR_DIRECTORY] if own else []))
 
 
 @dataclass(frozen=True, slots=True)

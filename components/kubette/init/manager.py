@@ -23,6 +23,7 @@ from kubette.init.timers import Timer
 from kubette.init.unit import Unit
 from kubette.init.unit_file import UnitFileError
 from kubette.init.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
+from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
 
 UNITS_MAX = 5000  # containers included; a machine runs 110 pods
@@ -75,7 +76,7 @@ class Manager:
         self.clock = clock
         self.journal = journal
         self.loader = loader
-        self.cgroup_root = cgroup_root
+        self.cgroup_root, self.controlled = cgroup_root, control_groups.Tree.of_machine()
         self.known_programs = known_programs
         self.base_environment: dict[str, str] = {}
         self.units: dict[str, Unit] = {}
@@ -126,6 +127,8 @@ class Manager:
             unit.runner = ServiceRunner(self, unit.name, loaded, loaded.service)
         else:
             unit.runner.machine.adopt(loaded.unit, loaded.service)
+            if unit.is_up:
+                unit.runner.apply_limits()
 
     def _set_timer(self, unit: Unit, spec: TimerSpec) -> None:
         if unit.timer is None:

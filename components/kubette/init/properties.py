@@ -67,6 +67,7 @@ def details(manager: Manager, unit: Unit) -> dict[str, Any]:
     if unit.runner is None:
         return properties
     service = unit.runner.spec
+    limits = cgroup.limits(service.resources)
     pids = unit.runner.members()[:PROCESSES_MAX] if unit.active_state not in ("inactive", "failed") else []
     properties |= {
         "KillMode": service.kill_mode,
@@ -84,7 +85,11 @@ def details(manager: Manager, unit: Unit) -> dict[str, Any]:
         "TimeoutStartUSec": _usec(service.timeout_start_s),
         "TimeoutStopUSec": _usec(service.timeout_stop_s),
         "RemainAfterExit": service.remain_after_exit,
-        "ControlGroup": f"/{cgroup.slice_path(service.slice)}/{unit.name}",
+        "ControlGroup": f"/{unit.runner.control_group}",
+        "CPUQuotaPerSecUSec": _quota(limits.cpu_quota_us / limits.cpu_period_us),
+        "CPUWeight": limits.cpu_weight or "[not set]",
+        "MemoryMax": limits.memory_bytes or "infinity",
+        "TasksMax": limits.tasks or "infinity",
         "Processes": [{"pid": pid, "command": _command_line(pid)} for pid in pids],
         "TasksCurrent": sum(_tasks(pid) for pid in pids),
         "MemoryCurrent": sum(_memory(pid) for pid in pids),
@@ -93,6 +98,10 @@ def details(manager: Manager, unit: Unit) -> dict[str, Any]:
     for key, commands in service.commands.items():
         properties[key] = [{"path": command.path, "argv": list(command.argv), "ignore_errors": command.ignore_failure} for command in commands]
     return properties
+
+
+def _quota(seconds: float) -> str:
+    return "infinity" if not seconds else f"{seconds * 1000:g}ms" if seconds < 1 else f"{seconds:g}s"
 
 
 def _usec(seconds: float) -> int | str:

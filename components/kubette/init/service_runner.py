@@ -34,7 +34,7 @@ from kubette.init.loader import LoadedUnit
 from kubette.init.service_spec import ServiceSpec
 from kubette.init.unit_events import ALL, CONTROL, MAIN
 from kubette.init.unit_state import SubState
-from kubette.stdx import saved_text
+from kubette.stdx import control_groups, saved_text
 from kubette.stdx.clock import Clock
 
 NOTIFY_SOCKET = "/run/systemd/notify"
@@ -51,6 +51,7 @@ class Host(Protocol):
     clock: Clock
     journal: Journal
     cgroup_root: Path | None
+    controlled: control_groups.Tree
     known_programs: Mapping[str, str]
     base_environment: dict[str, str]
 
@@ -120,6 +121,7 @@ class ServiceRunner:
         self._terminal = -1
         self._reports: dict[int, tuple[str, str]] = {}
         self._group: cgroup.Group | None = None
+        self._limiter = cgroup.Limiter(host.controlled)
 
     @property
     def spec(self) -> ServiceSpec:
@@ -232,8 +234,17 @@ class ServiceRunner:
                 (directory / "tmp").mkdir()
                 (directory / "tmp").chmod(0o1777)
         if self._host.cgroup_root is not None:
-            group = cgroup.Group(self._host.cgroup_root / cgroup.slice_path(self.spec.slice) / self.name)
+            group = cgroup.Group(self._host.cgroup_root / self.control_group)
             self._group = group if group.create() else None
+        self.apply_limits()
+
+    @property
+    def control_group(self) -> str:
+        return f"{control_groups.slice_path(self.spec.slice)}/{self.name}"
+
+    def apply_limits(self) -> None:
+        for complaint in self._limiter.apply(self.control_group, self.spec.resources, self.members):
+            self._host.journal.manager(unit_events.WARNING, f"{self.name}: {complaint}", self.name)
 
     def _environment(self, which: str, key: str) -> dict[str, str]:
         environment = {
@@ -306,7 +317,7 @@ class ServiceRunner:
             cpus=spec.cpus,
             sandbox=sandbox_settings.NONE if full_privileges else spec.sandbox,
             private_directory=sandbox.private_directory(self.name, self.invocation_id),
-            cgroup_procs=self._group.procs_file if self._group else "",
+            cgroup_procs=(self._group.procs_file, *self._limiter.procs_files) if self._group else (),
         )
 
     # ---- streams
@@ -561,6 +572,7 @@ class ServiceRunner:
             self._cri_log = None
         if self._group is not None:
             self._group.remove()
+        self._limiter.release()
         self._forked.clear()
         self.main_pid = self.control_pid = 0
         if self.spec.sandbox.private_tmp and self.invocation_id:

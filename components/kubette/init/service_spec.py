@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from kubette.init import sandbox_settings, unit_file, without_effect
+from kubette.init.resource_settings import SETTINGS, Amount
 from kubette.init.sandbox_settings import Sandbox
 from kubette.init.settings_reader import NO_STATUS, ExitStatusSet, Reader
 from kubette.init.unit_file import ExecCommand, UnitFileError
@@ -45,9 +46,9 @@ _SERVICE_KEYS = {
     "OOMScoreAdjust", "StandardInput", "StandardOutput", "StandardError", "SyslogIdentifier", "SyslogLevel", "RuntimeDirectory", "RuntimeDirectoryMode",
     "RuntimeDirectoryPreserve", "StateDirectory", "StateDirectoryMode", "LogsDirectory", "LogsDirectoryMode", "CacheDirectory", "CacheDirectoryMode",
     "ConfigurationDirectory", "ConfigurationDirectoryMode", "Slice", "IgnoreSIGPIPE", "CPUAffinity",
-    # Tasks, memory and delegation: the kernel's cgroups are the host's; these say nothing that init would do differently.
-    "Delegate", "TasksMax", "CPUAccounting", "MemoryAccounting", "TasksAccounting", "IOAccounting", "OOMPolicy",
-    *EXEC_KEYS,
+    # Delegation and accounting say nothing that init would do differently.
+    "Delegate", "CPUAccounting", "MemoryAccounting", "TasksAccounting", "IOAccounting", "OOMPolicy",
+    *EXEC_KEYS, *SETTINGS,
 }  # fmt: skip
 LIMIT_KEYS = {
     "LimitCPU": "RLIMIT_CPU", "LimitFSIZE": "RLIMIT_FSIZE", "LimitDATA": "RLIMIT_DATA", "LimitSTACK": "RLIMIT_STACK", "LimitCORE": "RLIMIT_CORE",
@@ -146,6 +147,7 @@ class ServiceSpec:
     ignore_sigpipe: bool = True
     cpus: frozenset[int] = frozenset()  # none: all
     sandbox: Sandbox = sandbox_settings.NONE
+    resources: Mapping[str, Amount] = field(default_factory=dict)
     warnings: tuple[str, ...] = ()
 
 
@@ -309,9 +311,16 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         slice=unit.value("Service", "Slice", "system.slice"),
         ignore_sigpipe=reader.boolean("IgnoreSIGPIPE", True),
         cpus=reader.value("CPUAffinity", _cpus, frozenset(), "Failed to parse CPU affinity '{}'"),
+        resources=_resources(reader),
         sandbox=sandbox_settings.read(reader, specifiers),
         warnings=tuple(reader.warnings),
     )
+
+
+def _resources(reader: Reader) -> dict[str, Amount]:
+    """Those that limit something."""
+    read = {key: reader.value(key, one.parse, Amount(), f"Invalid {one.meaning} '{{}}', ignoring: Invalid argument") for key, one in SETTINGS.items()}
+    return {key: amount for key, amount in read.items() if amount != Amount()}
 
 
 _SYSLOG_LEVELS = ("emerg", "alert", "crit", "err", "warning", "notice", "info", "debug")

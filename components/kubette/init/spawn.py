@@ -51,7 +51,7 @@ class Request:
     cpus: frozenset[int] = frozenset()
     sandbox: Sandbox = sandbox_settings.NONE
     private_directory: str = ""
-    cgroup_procs: str = ""
+    cgroup_procs: tuple[str, ...] = ()
 
 
 class _StepFailed(Exception):
@@ -114,9 +114,9 @@ def _prepare(request: Request, report: int) -> None:
             continue  # reserved by the C library
     signal.signal(signal.SIGPIPE, signal.SIG_IGN if request.ignore_sigpipe else signal.SIG_DFL)
     os.setsid()
-    if request.cgroup_procs:
+    for procs_file in request.cgroup_procs:
         try:
-            with open(request.cgroup_procs, "w") as file:
+            with open(procs_file, "w") as file:
                 file.write("0")
         except OSError as error:
             raise _StepFailed("CGROUP", 219, f"Failed to attach to cgroup: {error.strerror}") from None

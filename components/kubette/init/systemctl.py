@@ -478,6 +478,7 @@ COMMANDS: dict[str, Callable[[Bus, list[str], Options], int]] = {
     "cat": _cat,
     "show": _show,
     "edit": unit_file_commands.edit,
+    "set-property": unit_file_commands.set_property,
     "revert": unit_file_commands.revert,
     "link": unit_file_commands.link,
     "add-wants": unit_file_commands.add("wants"),

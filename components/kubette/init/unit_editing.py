@@ -10,7 +10,8 @@ import tempfile
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from kubette.init.loader import CONFIG_DIRECTORY, RUNTIME_DIRECTORY, VENDOR_DIRECTORY
+from kubette.init.loader import CONFIG_DIRECTORY, CONTROL_DIRECTORIES, RUNTIME_DIRECTORY, VENDOR_DIRECTORY
+from kubette.init.resource_settings import SETTINGS
 from kubette.stdx import files, saved_text
 
 DROP_IN = "override.conf"
@@ -77,7 +78,37 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
     return target
 
 
-def revert(name: str, directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY), vendor: str = VENDOR_DIRECTORY) -> list[str]:
+def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list[str]:
+    """A drop-in for each, or for none. Answers the keys that are set now; raises EditError."""
+    values = {}
+    for assignment in assignments:
+        key, has_value, value = assignment.partition("=")
+        if not has_value:
+            raise EditError(f"Not an assignment: {assignment}")
+        if key not in SETTINGS:
+            raise EditError(
+                f"Failed to set unit properties on {name}: Cannot set property {key}, or unknown property. There are {', '.join(SETTINGS)}."
+            )
+        try:
+            if value:
+                SETTINGS[key].parse(value)
+        except ValueError:
+            raise EditError(f"Failed to parse {assignment}: Invalid argument") from None
+        values[key] = value
+    folder = Path(CONTROL_DIRECTORIES[runtime], f"{name}.d")
+    folder.mkdir(parents=True, exist_ok=True)
+    for key, value in values.items():
+        # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it stands behind it.
+        lasting, overriding = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf"), Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
+        overriding.unlink(missing_ok=True)
+        target = overriding if runtime and lasting.exists() else folder / lasting.name
+        target.write_text(f'# Written by "systemctl set-property". Do not edit.\n[Service]\n{key}={value}\n')
+    return [key for key, value in values.items() if value]
+
+
+def revert(
+    name: str, directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES), vendor: str = VENDOR_DIRECTORY
+) -> list[str]:
     """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; answers what is gone."""
     gone = []
     for directory in directories:

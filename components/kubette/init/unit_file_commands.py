@@ -1,4 +1,4 @@
-"""systemctl's commands that change unit files by hand: edit, revert, link, add-wants, add-requires.
+"""systemctl's commands that change unit files by hand: edit, set-property, revert, link, add-wants, add-requires.
 
 Every call of systemctl imports this: paths are texts here, because pathlib would be a good part of the time that it takes to start.
 """
@@ -33,6 +33,30 @@ def edit(bus: Bus, names: list[str], options: Options) -> int:
             print(error, file=sys.stderr)
             return 1
     bus.call("Reload")
+    return 0
+
+
+def set_property(bus: Bus, names: list[str], options: Options) -> int:
+    """`set-property UNIT KEY=VALUE…`: limits, at once and for later starts."""
+    from kubette.init import cgroup, unit_editing
+    from kubette.stdx import control_groups
+
+    if len(names) < 2:
+        raise UsageError("Too few arguments.")
+    unit = bus.call("GetUnit", name=mangle(names[0]))
+    name = unit["Id"]
+    if unit["LoadState"] != "loaded" or not name.endswith(".service") or unit["Transient"]:
+        why = f"Unit {name} not found." if unit["LoadState"] == "not-found" else "Only services with a unit file have limits on this machine."
+        print(f"Failed to set unit properties on {name}: {why}", file=sys.stderr)
+        return 1
+    try:
+        keys = unit_editing.set_properties(name, names[1:], options.has("runtime"))
+    except (unit_editing.EditError, OSError) as error:
+        print(error, file=sys.stderr)
+        return 1
+    bus.call("Reload")
+    for complaint in cgroup.without_controller(keys, control_groups.Tree.of_machine()):
+        print(complaint, file=sys.stderr)
     return 0
 
 

@@ -28,9 +28,9 @@ SERVICE = frozenset({
     "StandardInputData", "StandardInputText", "SyslogFacility", "SyslogLevelPrefix", "SystemCallArchitectures", "SystemCallErrorNumber", "SystemCallFilter", "SystemCallLog",
     "TTYColumns", "TTYPath", "TTYReset", "TTYRows", "TTYVHangup", "TTYVTDisallocate", "TimeoutCleanSec", "TimerSlackNSec", "UtmpIdentifier", "UtmpMode",
     "RestartKillSignal", "WatchdogSignal",
-    "AllowedCPUs", "AllowedMemoryNodes", "BPFProgram", "CPUQuota", "CPUQuotaPeriodSec", "CPUWeight", "DeviceAllow", "DevicePolicy", "DisableControllers",
+    "AllowedCPUs", "AllowedMemoryNodes", "BPFProgram", "CPUQuotaPeriodSec", "DeviceAllow", "DevicePolicy", "DisableControllers",
     "IODeviceLatencyTargetSec", "IODeviceWeight", "IOReadBandwidthMax", "IOReadIOPSMax", "IOWeight", "IOWriteBandwidthMax", "IOWriteIOPSMax", "IPAccounting", "IPAddressAllow",
     "IPAddressDeny", "IPEgressFilterPath", "IPIngressFilterPath", "ManagedOOMMemoryPressure", "ManagedOOMMemoryPressureLimit", "ManagedOOMPreference", "ManagedOOMSwap",
-    "MemoryHigh", "MemoryLimit", "MemoryLow", "MemoryMax", "MemoryMin", "MemorySwapMax", "RestrictNetworkInterfaces", "SocketBindAllow", "SocketBindDeny", "StartupAllowedCPUs",
+    "MemoryHigh", "MemoryLimit", "MemoryLow", "MemoryMin", "MemorySwapMax", "RestrictNetworkInterfaces", "SocketBindAllow", "SocketBindDeny", "StartupAllowedCPUs",
     "StartupAllowedMemoryNodes", "StartupCPUWeight", "StartupIOWeight", "CPUShares", "BlockIOWeight", "BlockIOAccounting",
 })  # fmt: skip

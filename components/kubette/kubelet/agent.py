@@ -18,6 +18,7 @@ from kubette.kubelet.cri_client import CriClient, CriError
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.object_cache import ObjectCache
+from kubette.kubelet.pod_groups import PodGroups
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_runner import PodRunner
 from kubette.kubelet.pod_spec import Pod
@@ -60,11 +61,12 @@ class Agent:
         release: tuple[int, int],
         features: FeatureGates,
         node: NodeState,
+        groups: PodGroups,
         mirrors_changed: Callable[[], None],
     ) -> None:
         self._cri, self._pods, self._runner, self._volumes, self._objects, self._inputs = cri, pods, runner, volumes, objects, inputs
         self._recorder, self._clock, self._release, self._features = recorder, clock, release, features
-        self._node, self._mirrors_changed = node, mirrors_changed
+        self._node, self._groups, self._mirrors_changed = node, groups, mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
         self._rejected: set[str] = set()
         self._mount_failures: dict[str, int] = {}
@@ -259,6 +261,12 @@ class Agent:
         if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):
             self._recorder.pod(pod, WARNING, "NetworkNotReady", f"network is not ready: {network_error}")
             return SyncOutcome(after_s=NETWORK_RETRY_S)
+        try:
+            self._groups.ensure(pod)
+        except OSError as error:
+            self._recorder.pod(pod, WARNING, "FailedCreatePodContainer", f"unable to ensure pod container exists: {error.strerror}")
+            if not runtime.running():  # else a lower limit may become possible when its containers have theirs
+                return SyncOutcome(after_s=SANDBOX_RETRY_S)
         if (retry_s := await self._mount(pod)) is not None:
             return SyncOutcome(after_s=retry_s)
         self.prober.add_pod(pod)
@@ -350,6 +358,7 @@ class Agent:
         if not self.statuses.get(uid):
             self._set_status(pod, await self._look(uid), termination, is_terminal=True)
         await self._volumes.tear_down(uid)
+        self._groups.remove(pod)
         self._objects.release(uid)
         self._runner.forget(uid)
         for table in (self._inputs.volume_paths, self._mount_failures):

@@ -31,6 +31,7 @@ from kubette.kubelet.node_shutdown import NodeShutdown
 from kubette.kubelet.node_state import NodeState
 from kubette.kubelet.object_cache import ObjectCache
 from kubette.kubelet.pleg import Pleg
+from kubette.kubelet.pod_groups import PodGroups
 from kubette.kubelet.pod_manager import PodManager
 from kubette.kubelet.pod_runner import PodRunner
 from kubette.kubelet.pod_sources import ApiSource, FileSource
@@ -44,6 +45,7 @@ from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.control_groups import Tree
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
 
@@ -120,8 +122,21 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     runner = PodRunner(
         cri, images, recorder, clock, release, node_facts, backoff, inputs.dns_of, inputs.environment_of, inputs.mounts_of, classes.handler_of
     )
+    groups = PodGroups(Tree.of_machine(), node_facts, settings.pod_pids_limit, measures)
     agent: Agent = Agent(
-        cri, pods, runner, volumes, objects, inputs, recorder, clock, release, settings.features, node, lambda: mirrors.poke() if mirrors else None
+        cri,
+        pods,
+        runner,
+        volumes,
+        objects,
+        inputs,
+        recorder,
+        clock,
+        release,
+        settings.features,
+        node,
+        groups,
+        lambda: mirrors.poke() if mirrors else None,
     )
     agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
     agent.measures = measures

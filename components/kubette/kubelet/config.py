@@ -85,6 +85,7 @@ class Config:
     cgroup_driver: str = "cgroupfs"
     cgroup_root: str = ""
     cgroups_per_qos: bool = True
+    pod_pids_limit: int = -1
     runtime_timeout_s: float = 120.0
     max_pods: int = 110
     pod_cidr: str = ""
@@ -365,6 +366,7 @@ _PLAIN = {
     "image_high_percent": "imageGCHighThresholdPercent",
     "image_low_percent": "imageGCLowThresholdPercent",
     "cgroup_driver": "cgroupDriver",
+    "pod_pids_limit": "podPidsLimit",
     "cgroup_root": "cgroupRoot",
     "cgroups_per_qos": "cgroupsPerQOS",
     "pod_cidr": "podCIDR",

@@ -27,7 +27,7 @@ class Field(NamedTuple):
 
 
 _NO_NUMA = "pods share the host's processors and memory nodes"
-_NO_GROUPS = "control groups are the container runtime's"
+_NO_GROUPS = "only pods and containers have control groups"
 _NO_SWAP = "swap is the host's business"
 _NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
 _ASKED = "it is computed when somebody asks"
@@ -117,7 +117,7 @@ FIELDS: dict[str, Field] = {
     "hairpinMode": Field(TEXT, "hairpin-mode", idle="a pod always reaches itself through its Service", default="promiscuous-bridge"),
     "maxPods": Field(INT32, "max-pods"),
     "podCIDR": Field(TEXT, "pod-cidr"),
-    "podPidsLimit": Field(INT64, "pod-max-pids", idle=_NO_GROUPS, default=-1),
+    "podPidsLimit": Field(INT64, "pod-max-pids"),
     "resolvConf": Field(TEXT, "resolv-conf"),
     "runOnce": Field(BOOL, "runonce"),
     "cpuCFSQuota": Field(BOOL, "cpu-cfs-quota"),

@@ -278,7 +278,7 @@ def restore_container(container: Container) -> Object:
 def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.LinuxContainerResources:
     """CPU shares from requests, quota and memory limit from limits."""
     resources = container.get("resources") or {}
-    # There is no group for the pod as a whole: a container without a limit of its own may use all that the pod may.
+    # A container without a limit of its own may use all that the pod may.
     requests, limits = (
         resources.get("requests") or {},
         {**((pod["spec"].get("resources") or {}).get("limits") or {}), **(resources.get("limits") or {})},

@@ -4,6 +4,7 @@ Every call names its limit; a pull is limited by its progress, not by the clock.
 """
 
 import asyncio
+import json
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -160,6 +161,14 @@ class CriClient:
         answer = await self._call(self._runtime.ContainerStatus, api_pb2.ContainerStatusRequest(container_id=container_id))
         status: api_pb2.ContainerStatus = answer.status
         return status
+
+    async def container_pid(self, container_id: str) -> int:
+        """Of its first process, where the runtime tells it as containerd does; else 0."""
+        try:
+            answer = await self._call(self._runtime.ContainerStatus, api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True))
+            return int(json.loads(answer.info["info"])["pid"])
+        except (CriError, ValueError, KeyError):
+            return 0
 
     async def sandbox_status(self, sandbox_id: str) -> api_pb2.PodSandboxStatus:
         answer = await self._call(self._runtime.PodSandboxStatus, api_pb2.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id))

@@ -1,7 +1,8 @@
 """The kubelet's metrics of its own work, under upstream's names: calls of the runtime, steps of pods, looks of the PLEG, starts, evictions."""
 
+import contextlib
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from kubette.component_base.metrics import DEFAULT_BUCKETS, Registry
 
@@ -38,6 +39,9 @@ class Measures:
             _START_BUCKETS,
         )
         self.evictions = registry.counter("kubelet_evictions", "[ALPHA] Cumulative number of pod evictions by eviction signal", ("eviction_signal",))
+        self._groups = registry.histogram(
+            "kubelet_cgroup_manager_duration_seconds", "[ALPHA] Duration in seconds for cgroup manager operations. Broken down by method.", kind
+        )
         self._seen: dict[str, float] = {}
         self._relisted_at: float | None = None
 
@@ -52,6 +56,12 @@ class Measures:
     def stepped(self, seconds: float, is_first: bool) -> None:
         """A pod's worker went one step."""
         self._steps.observe(seconds, "create" if is_first else "sync")
+
+    @contextlib.contextmanager
+    def managing_groups(self, operation: str) -> Iterator[None]:
+        began = self._now()
+        yield
+        self._groups.observe(self._now() - began, operation)
 
     def relisted(self, began: float) -> None:
         if self._relisted_at is not None:

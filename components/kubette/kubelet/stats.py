@@ -1,13 +1,15 @@
 """What containers and the node use, as `/stats/summary`, `/metrics/resource` and `/metrics/cadvisor` show it (server/stats, cri_stats_provider)."""
 
+import contextlib
 import os
 from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.cri import api_pb2
-from kubette.kubelet import machine
+from kubette.kubelet import kernel_counters, machine
 from kubette.kubelet.cri_client import CriClient
 from kubette.kubelet.node_status import Machine
+from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
 
 Object = dict[str, Any]
@@ -34,31 +36,29 @@ def _memory() -> dict[str, int]:
     return {"total": total, "available": available, "workingSet": total - available, "usage": total - fields.get("MemFree", 0)}
 
 
-# The columns of /proc/net/dev, which are the machine's: bytes, packets, errors, drops; eight further on the same of what it sends.
+# The columns of /proc/net/dev: bytes, packets, errors, drops; eight further on the same of what it sends.
 _TRAFFIC = {
     f"container_network_{direction}_{what}_total": first + column
-    for direction, first in (("transmit", 0), ("receive", 8))
+    for direction, first in (("receive", 0), ("transmit", 8))
     for column, what in enumerate(("bytes", "packets", "errors", "packets_dropped"))
 }
 
 
-def _interfaces() -> dict[str, dict[str, int]]:
-    """Of each interface of the machine the counters that _TRAFFIC names, from the other end's view."""
-    found = {}
-    with open("/proc/net/dev") as file:
-        for line in file:
-            name, colon, rest = line.partition(":")
-            if colon:
-                counts = [int(word) for word in rest.split()]
-                found[name.strip()] = {metric: counts[column] for metric, column in _TRAFFIC.items()}
-    return found
+def _traffic(pid: int) -> dict[str, int]:
+    """The counters that _TRAFFIC names, of eth0 in the network of a process; none if that is the machine's."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/net/dev") as file:
+        if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
+            for name, _, rest in (line.partition(":") for line in file):
+                if name.strip() == "eth0":
+                    return {metric: int(rest.split()[column]) for metric, column in _TRAFFIC.items()}
+    return {}
 
 
 class Statistics:
     """Reads on demand; the rate of CPU use is between two readings."""
 
     def __init__(self, cri: CriClient, machine: Machine, node_name: str, root_dir: str, clock: Clock) -> None:
-        self._clock = clock
+        self._clock, self._groups = clock, control_groups.Tree.of_machine()
         self._cri, self._machine, self._node_name, self._root_dir = cri, machine, node_name, root_dir
         self._last: dict[str, tuple[float, float]] = {}
 
@@ -165,6 +165,7 @@ class Statistics:
     async def cadvisor_metrics(self) -> str:
         """The body of /metrics/cadvisor: what the runtime knows of each container, under cAdvisor's names."""
         lines: dict[str, list[str]] = {name: [] for name in _CADVISOR_METRICS}
+        pids: dict[str, int] = {}  # one of each pod
         images = {c.id: c.image.image for c in await self._cri.list_containers()}
         for stats in await self._cri.container_stats():
             known, key = stats.attributes.labels, stats.attributes.id
@@ -179,12 +180,12 @@ class Statistics:
             lines["container_memory_cache"].append(f"{labels} {max(stats.memory.usage_bytes.value - stats.memory.rss_bytes.value, 0)}")
             lines["container_memory_swap"].append(f"{labels} {stats.swap.swap_usage_bytes.value}")
             lines["container_fs_usage_bytes"].append(f"{labels} {stats.writable_layer.used_bytes.value}")
-        # What a pod's interface on the machine receives, the pod has sent.
-        interfaces = _interfaces()
+            if pid := await self._cri.container_pid(key):
+                pids[known.get("io.kubernetes.pod.uid", "")] = pid
+                for name, device, amount in kernel_counters.of_container(self._groups, key, pid):
+                    lines[name].append((labels.replace(",id=", f',device="{device}",id=', 1) if device else labels) + f" {amount}")
         for sandbox in await self._cri.list_sandboxes():
-            counted = interfaces.get(f"veth{sandbox.id[:8]}")
-            if counted is None:
-                continue
+            counted = _traffic(pids.get(sandbox.metadata.uid, 0)) if sandbox.state == api_pb2.SANDBOX_READY else {}
             where = f'namespace="{sandbox.metadata.namespace}",pod="{sandbox.metadata.name}"'
             labels = f'{{container="",id="/kubepods/{sandbox.id}",image="",interface="eth0",name="{sandbox.id}",{where}}}'
             for name, value in counted.items():
@@ -213,6 +214,7 @@ _CADVISOR_METRICS = {
     "container_memory_usage_bytes": ("gauge", "Current memory usage in bytes, including all memory regardless of when it was accessed"),
     "container_memory_working_set_bytes": ("gauge", "Current working set in bytes."),
     **{name: ("counter", f"Cumulative count of {name.split('_', 3)[3].removesuffix('_total')}, {name.split('_')[2]}") for name in _TRAFFIC},
+    **kernel_counters.METRICS,
     "machine_cpu_cores": ("gauge", "Number of logical CPU cores."),
     "machine_memory_bytes": ("gauge", "Amount of memory installed on the machine."),
 }

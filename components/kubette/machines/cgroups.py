@@ -7,9 +7,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from kubette.machines import controllers, namespaces
-
-MOUNT_POINT = Path("/sys/fs/cgroup")
+from kubette.machines import controllers
 
 
 def hierarchy() -> Path | None:
@@ -29,35 +27,40 @@ def _own(base: Path) -> Path:
     return base
 
 
-def _name(cluster: str) -> str:
-    return f"kubette-{cluster}-{os.getpid()}"
+def _ancestry(base: Path) -> list[Path]:
+    """The group this process is in, and those above it."""
+    own = _own(base)
+    return [group for group in (own, *own.parents) if group.is_relative_to(base)]
 
 
 def make_with_controllers(cluster: str) -> Path:
-    """`make` for machines that run runc. Raises OSError.
-
-    Where the controllers are of version 2 it lies at the top, as Docker's do: the caller's own group has processes, and so hands none down.
-    """
+    """`make` for machines that run runc, which cannot do without. Of version 2 they are taken from the top, as Docker does. Raises OSError."""
     base = hierarchy()
-    if base is None:
-        raise OSError("containerd's machines need control groups of version 2, and none are mounted on this host")
-    if controllers.hierarchies():
-        group = _own(base) / _name(cluster)
-        group.mkdir()
-        return group
-    controllers.hand_down(base)
-    group = base / _name(cluster)
-    group.mkdir()
-    controllers.hand_down(group)
+    if base is not None and not controllers.hierarchies():
+        if missing := [name for name in controllers.NEEDED if name not in controllers.hand_down(base)]:
+            raise OSError(f"cannot enable {', '.join(missing)} in {base}; in a container, first move its processes from there into a group below")
+        group = _make_in(base, cluster)
+    else:
+        group = make(cluster)
+    if group is None:
+        raise OSError("containerd's machines need control groups, and none of version 2 can be made on this host")
     return group
 
 
 def make(cluster: str) -> Path | None:
-    """A group for a cluster's machines, below the caller's own; None where that is forbidden."""
+    """A group for a cluster's machines; None where that is forbidden.
+
+    The caller's own group has processes, and so hands no controllers down: the nearest above it that does, and is ours, is preferred.
+    """
     base = hierarchy()
     if base is None:
         return None
-    group = _own(base) / _name(cluster)
+    giving = [group for group in _ancestry(base) if "memory" in controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)]
+    return _make_in(giving[0] if giving else _own(base), cluster)
+
+
+def _make_in(parent: Path, cluster: str) -> Path | None:
+    group = parent / f"kubette-{cluster}-{os.getpid()}"
     try:
         group.mkdir()
         probe = group / "probe"
@@ -71,6 +74,7 @@ def make(cluster: str) -> Path | None:
         with contextlib.suppress(OSError):
             group.rmdir()
         return None
+    controllers.hand_down(group)
     return group
 
 
@@ -101,19 +105,13 @@ def remove(cluster_group: Path, machine: str = "") -> None:
                 os.rmdir(folder)
 
 
-def mount_own(target: Path) -> None:
-    """Show the machine its own groups (it is in a cgroup namespace of its own), writable where they are ours."""
-    with contextlib.suppress(OSError):
-        namespaces.mount("cgroup2", target, "cgroup2", namespaces.MS_NOSUID | namespaces.MS_NODEV | namespaces.MS_NOEXEC)
-
-
 def remove_leftovers(cluster: str) -> None:
     """Remove the groups that killed supervisors of clusters of this name could not remove themselves; those of the living stay."""
     base = hierarchy()
     if base is None:
         return
     prefix = f"kubette-{cluster}-"
-    for group in [found for parent in {base, _own(base)} for found in parent.glob(f"{prefix}[0-9]*")]:
+    for group in [found for parent in _ancestry(base) for found in parent.glob(f"{prefix}[0-9]*")]:
         pid = group.name.removeprefix(prefix)
         if pid.isdigit() and not _is_alive(int(pid)):
             remove(group)

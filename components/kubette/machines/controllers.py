@@ -1,15 +1,18 @@
-"""Control groups with controllers (memory, cpu, …) for machines that run runc: each sees its own part of the host's hierarchies as the whole.
+"""Control groups with controllers (memory, cpu, …): each machine sees its own part of the host's hierarchies as the whole.
 
 With version 2 that is the machine's group of `cgroups`. With version 1 it is one more group in each hierarchy, under the same name.
 """
 
 import contextlib
+import os
 from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.machines import namespaces
+from kubette.stdx import control_groups
 
 NEEDED = ("cpu", "memory", "pids")
+CPU_SHARES = 4 * 1024  # a cluster is many processes; on a busy host its group would count as one
 _QUIET = namespaces.MS_NOSUID | namespaces.MS_NODEV | namespaces.MS_NOEXEC
 
 
@@ -37,14 +40,29 @@ def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
     return parse_hierarchies(Path("/proc/self/mountinfo").read_text(), Path(f"/proc/{pid}/cgroup").read_text())
 
 
-def hand_down(group: Path) -> None:
-    """Version 2: let the groups inside this one have its controllers. Raises OSError when it has not those that limits need."""
-    control = group / "cgroup.subtree_control"
-    for name in (group / "cgroup.controllers").read_text().split():
+def wanted(for_runc: bool) -> list[Hierarchy]:
+    """Version 1: runc needs all, our runtime those of its limits, if they are ours."""
+    if for_runc:
+        return hierarchies()
+    used = [each for each in hierarchies() if {*each.controllers.split(",")} & {*control_groups.CONTROLLERS.values()}]
+    return used if all(os.access(each.group, os.W_OK) for each in used) else []
+
+
+def handed_down(group: Path) -> list[str]:
+    """Version 2: the controllers that the groups inside this one have."""
+    try:
+        return (group / "cgroup.subtree_control").read_text().split()
+    except OSError:
+        return []
+
+
+def hand_down(group: Path) -> list[str]:
+    """Version 2: let them have all of this one's. Answers which they have."""
+    own = (group / "cgroup.controllers").read_text().split()
+    for name in own if "memory" in own else ():
         with contextlib.suppress(OSError):
-            control.write_text(f"+{name}")
-    if missing := [name for name in NEEDED if name not in control.read_text().split()]:
-        raise OSError(f"cannot enable {', '.join(missing)} in {control}; in a container, first move its processes out of {group} into a group below")
+            (group / "cgroup.subtree_control").write_text(f"+{name}")
+    return handed_down(group)
 
 
 def join(hierarchy: Hierarchy, *names: str) -> None:
@@ -53,19 +71,24 @@ def join(hierarchy: Hierarchy, *names: str) -> None:
     for name in names:
         group /= name
         group.mkdir(exist_ok=True)
+        if (group / "cpu.shares").exists():
+            (group / "cpu.shares").write_text(str(CPU_SHARES))
         for file in (group / "cpuset.cpus", group / "cpuset.mems"):
             if file.exists():  # empty in a new group, which takes no process then
                 file.write_text((group.parent / file.name).read_text())
     (group / "cgroup.procs").write_text("0")
 
 
-def mount_own(target: Path, shown: list[Hierarchy]) -> None:
-    """By PID 1 of the machine, in its own cgroup namespace: the same layout as the host has."""
+def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
+    """By PID 1 of the machine: its own groups, laid out as the host's are."""
+    target = control_groups.MOUNT_POINT
     if not shown:
-        namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
-        (target / "init.scope").mkdir(exist_ok=True)
-        (target / "init.scope/cgroup.procs").write_text("0")  # a group with a process of its own hands nothing down
-        hand_down(target)
+        with contextlib.suppress(OSError):  # a machine does without
+            namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
+            if has_namespace:
+                (target / "init.scope").mkdir(exist_ok=True)
+                (target / "init.scope/cgroup.procs").write_text("0")  # a group with a process of its own hands nothing down
+                hand_down(target)
         return
     namespaces.mount("tmpfs", target, "tmpfs", _QUIET, "mode=755")
     for hierarchy in shown:

@@ -13,6 +13,7 @@ import os
 import signal
 import socket
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -85,9 +86,10 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
     switch = network.open_netlink()  # stays in the switch when this process moves on
     kinds = namespaces.CLONE_NEWNS | namespaces.CLONE_NEWUTS | namespaces.CLONE_NEWIPC | namespaces.CLONE_NEWNET | namespaces.CLONE_NEWPID
-    hierarchies = controllers.hierarchies() if boot.cluster.has_containerd else []
+    hierarchies = []
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
+        hierarchies = controllers.wanted(for_runc=boot.cluster.has_containerd)
         for hierarchy in hierarchies:
             controllers.join(hierarchy, *boot.cgroup.parts[-2:])
     elif boot.cluster.has_containerd:  # runc would make its groups among the host's
@@ -101,7 +103,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         return
     code = 1
     try:
-        code = _pid_1(boot, channel, hierarchies)
+        code = _pid_1(boot, channel, lambda: controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)))
     except BaseException as error:
         # After `up` the socket is closed and the console is where PID 1 complains.
         try:
@@ -114,7 +116,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         os._exit(code)
 
 
-def _pid_1(boot: Boot, channel: socket.socket, hierarchies: list[controllers.Hierarchy]) -> int:
+def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
     if channel.recv(2) != b"go":
         return 1
     # Machines have no power without their supervisor: nothing of a cluster can be left behind.
@@ -127,11 +129,11 @@ def _pid_1(boot: Boot, channel: socket.socket, hierarchies: list[controllers.Hie
     root_tree.seed(root, boot.machine, boot.cluster)
     doors = {ssh.DOOR: boot.layout.ssh_socket, image_door.SOCKET: boot.layout.image_socket}
     root_tree.assemble(root, boot.layout, doors)
+    mount_groups()
     if boot.cluster.has_containerd:
-        real_node.equip(hierarchies)
+        real_node.equip()
         root_tree.drop_capabilities(but="CAP_MKNOD")  # runc makes a container's devices
     else:
-        cgroups.mount_own(cgroups.MOUNT_POINT)
         root_tree.drop_capabilities()
     namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
     network.configure(boot.machine)

@@ -5,7 +5,7 @@ import shutil
 import stat
 from pathlib import Path
 
-from kubette.machines import cgroups, containerd_files, controllers, namespaces
+from kubette.machines import containerd_files, namespaces
 
 # With Debian's packages. A machine has a /usr/local/bin of its own, so those of the host do not count.
 PROGRAMS = {"containerd": "containerd", "containerd-shim-runc-v2": "containerd", "ctr": "containerd", "runc": "runc", "iptables": "iptables"}
@@ -58,9 +58,8 @@ def install_plugins(root: Path) -> None:
             shutil.copy(source / name, target)
 
 
-def equip(hierarchies: list[controllers.Hierarchy]) -> None:
+def equip() -> None:
     """By PID 1, in the machine's finished tree."""
-    controllers.mount_own(cgroups.MOUNT_POINT, hierarchies)
     os.mknod("/dev/kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))  # the kubelet reads there whom the kernel has killed for memory
     folder = Path("/run/kubette/settings")
     folder.mkdir(parents=True)

@@ -172,6 +172,9 @@ def _lay_programs(root: Path, programs: Path, own_bin_fd: int) -> None:
             if not os.path.lexists(f"{own}/{program.name}") or _is_older_program(Path(own, program.name)):
                 Path(own, program.name).unlink(missing_ok=True)
                 shutil.copy2(program, f"{own}/{program.name}", follow_symlinks=False)
+            # Unit files name /usr/bin, where the host may have the real program.
+            if (hosts := root / program.relative_to(programs)).is_file() and not hosts.is_symlink():
+                namespaces.bind(program, hosts, read_only=True)
     if any(hop.is_relative_to("/usr/local/bin") for hop in interpreter.python_hops()):
         # The interpreter itself is there (the official Python images): it has to stay in sight.
         with contextlib.suppress(OSError):

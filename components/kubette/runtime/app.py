@@ -11,8 +11,8 @@ from typing import Any
 from kubette.component_base import init_client, logs, notify, programs
 from kubette.component_base.run import StartupError
 from kubette.cri import services
+from kubette.runtime import config as settings_module
 from kubette.runtime import (
-    cgroups,
     containers,
     events,
     executions,
@@ -27,10 +27,9 @@ from kubette.runtime import (
     sessions,
     streaming,
 )
-from kubette.runtime import config as settings_module
 from kubette.runtime import units as init_units
 from kubette.runtime.errors import CriError
-from kubette.stdx import clock, tasks
+from kubette.stdx import clock, control_groups, tasks
 
 log = logs.logger(__name__)
 
@@ -138,12 +137,13 @@ async def serve(settings: settings_module.Settings) -> None:
     broadcast = events.Broadcast()
     init = init_units.Units(settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units))
     pods = sandboxes.Sandboxes(settings, network, init, now)
-    groups = cgroups.Cgroups()
-    groups.sweep(now.wall())
+    groups = control_groups.Tree.of_machine()
     kept = containers.Containers(settings, pods, store, init, now, programs.PROGRAMS, groups)
     executor = executions.Executor()
     server = streaming.Server(_Backend(pods, kept, init, executor), now)
-    service = runtime_service.RuntimeService(pods, kept, network, broadcast, server, executor, now, init.connected.is_set, groups.enforced)
+    service = runtime_service.RuntimeService(
+        pods, kept, network, broadcast, server, executor, now, init.connected.is_set, sorted(groups.controllers - {"io"})
+    )
     grpc_server = _grpc_server({services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)})
     async with tasks.Scope() as scope, server.serving():
         scope.start(init.listen(), name="init")

@@ -25,7 +25,7 @@ from kubette.runtime import accounts, cgroups, images, launch_spec, records, san
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
-from kubette.stdx import clock, files, id_maps
+from kubette.stdx import clock, control_groups, files, id_maps
 
 log = logs.logger(__name__)
 
@@ -48,7 +48,7 @@ class Containers:
         init: units.Units,
         now: clock.Clock,
         entry_points: dict[str, str],
-        groups: cgroups.Cgroups,
+        groups: control_groups.Tree,
     ) -> None:
         self.store: records.Store[records.Container] = records.Store(
             settings.cri_root / "containers", records.Container, api_pb2.ContainerConfig, records.ContainerStatus, "container"
@@ -182,7 +182,8 @@ class Containers:
         try:
             bundle.mkdir(parents=True, mode=0o711, exist_ok=True)
             spec = json.loads((self.store.path(container.id) / "spec").read_text())
-            spec["cgroups"] = self._cgroups.create(container.id, container.config.linux.resources)
+            self._cgroups.make(self._group(container), cgroups.limits(container.config.linux.resources, bool(spec["programs"])))
+            spec["cgroups"] = [str(folder) for folder in self._cgroups.folders(self._group(container))]
             files.write_atomic(bundle / "config.json", json.dumps(spec))
             if status.log_path:
                 Path(status.log_path).parent.mkdir(parents=True, exist_ok=True)
@@ -251,7 +252,7 @@ class Containers:
             )
         await self.stop(container, 0)
         await self._init.forget(container.unit)
-        self._cgroups.remove(container.id)
+        self._cgroups.remove(self._group(container))
         for directory in (self._settings.task(container.id), self._settings.layer(container.id)):
             await asyncio.to_thread(_remove_tree, directory)
         self._settings.agent_socket(container.id).unlink(missing_ok=True)
@@ -268,9 +269,15 @@ class Containers:
         merged = api_pb2.LinuxContainerResources()
         json_format.ParseDict(container.status.resources, merged)
         merged.MergeFrom(resources)
+        if container.status.state == api_pb2.CONTAINER_RUNNING:
+            spec = json.loads(self.spec_path(container).read_text())
+            self._cgroups.make(self._group(container), cgroups.limits(merged, bool(spec["programs"])))
         container.status.resources = json_format.MessageToDict(merged)
-        self._cgroups.update(container.id, resources)
         self.store.save(container)
+
+    def _group(self, container: records.Container) -> str:
+        sandbox = self._sandboxes.store.get(container.status.sandbox_id)
+        return cgroups.group(sandbox.config.linux.cgroup_parent if sandbox else "", container.id)
 
     # -- for exec, attach and statistics
 
@@ -304,9 +311,9 @@ class Containers:
         if unit.get("ExecMainCode") == "killed":
             code += 128
         finished = float(unit.get("ExecMainExitTimestamp") or 0) or self._clock.wall()
-        reason = "OOMKilled" if code and self._cgroups.oom_killed(container.id) else "Error" if code else "Completed"
+        reason = "OOMKilled" if code and self._cgroups.has_killed_for_memory(self._group(container)) else "Error" if code else "Completed"
         self._finish(container, code, reason, "", int(finished * 1e9))
-        self._cgroups.remove(container.id)
+        self._cgroups.remove(self._group(container))
         return True
 
     def unit_missing(self, container: records.Container) -> bool:

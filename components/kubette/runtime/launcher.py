@@ -66,8 +66,8 @@ def _write(path: str, text: str) -> None:
 
 def join_cgroups(directories: list[str]) -> None:
     for directory in directories:
-        with contextlib.suppress(OSError):  # a machine whose control groups are not ours to write
-            _write(f"{directory}/cgroup.procs", "0")
+        # Version 1 moves a single thread at once; for a process the kernel first waits for every processor.
+        _write(f"{directory}/tasks" if os.path.exists(f"{directory}/tasks") else f"{directory}/cgroup.procs", "0")
 
 
 def _apply_sysctls(defaults: dict[str, str], sysctls: dict[str, str]) -> None:

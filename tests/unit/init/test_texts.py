@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from kubette.init import catalog, cgroup, cri_log, journal_text, journalctl, status_text
+from kubette.init import catalog, cri_log, journal_text, journalctl, status_text
 from kubette.init.unit_file import TIME_UNITS_S
+from kubette.stdx import control_groups
 
 RECORD = journal_text.Record(1_700_000_000_123_456, "b" * 32, "node01", "kubelet.service", "kubelet", 42, 6, "one\ntwo")
 
@@ -91,7 +92,7 @@ def test_ago(seconds: float, text: str) -> None:
 def test_sizes_cpu_and_slices() -> None:
     assert [status_text.format_bytes(n) for n in (512, 933_888, 12_900_000)] == ["512B", "912.0K", "12.3M"]
     assert [status_text.format_cpu(int(s * 1e9)) for s in (0.056, 1.123, 123.5)] == ["56ms", "1.123s", "2min 3.500s"]
-    assert cgroup.slice_path("kubepods-besteffort-pod1.slice") == "kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1.slice"
+    assert control_groups.slice_path("kubepods-besteffort-pod1.slice") == "kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1.slice"
 
 
 def test_the_catalog_explains_inits_messages_only() -> None:

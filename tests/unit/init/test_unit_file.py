@@ -83,7 +83,7 @@ def test_environment_files_are_read_as_a_shell_would() -> None:
 def test_service_settings() -> None:
     unit = parse(
         "[Service]\nType=notify\nExecStart=/bin/%p\nRestart=always\nRestartSec=10\nTimeoutSec=0\nKillSignal=SIGINT\nLimitNOFILE=1K:infinity\n"
-        "SuccessExitStatus=7 SIGKILL\nMemoryMax=1G\nUMask=0077\nPIDFile=x.pid\n"
+        "SuccessExitStatus=7 SIGKILL\nMemoryLow=1G\nUMask=0077\nPIDFile=x.pid\n"
     )
     spec = service_spec.service_spec(unit, unit_file.name_specifiers("web.service"))
     assert spec.commands["ExecStart"][0].path == "/bin/web"
@@ -93,7 +93,7 @@ def test_service_settings() -> None:
     assert ("killed", 9) in spec.success_exit
     assert ("exited", 9) not in spec.success_exit
     assert (spec.umask, spec.pid_file) == (0o077, "/run/x.pid")
-    assert spec.warnings == ("x.service:10: MemoryMax= has no effect on this machine, ignoring.",)
+    assert spec.warnings == ("x.service:10: MemoryLow= has no effect on this machine, ignoring.",)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,81 @@
+"""Limits of containers, pods and services hold, and the kernel's counts of them are shown, on machines that have controllers."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.kubectl import Kubectl
+
+pytestmark = [pytest.mark.root, pytest.mark.style("kubeadm")]
+
+GREEDY = "dd if=/dev/zero of=/dev/null bs=100M count=1"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def controllers(cluster: Cluster) -> None:
+    if json.loads(cluster.on("node01", "crictl", "info"))["info"]["config"]["enforcedLimits"] != ["cpu", "memory", "pids"]:
+        assert not Path("/sys/fs/cgroup/memory").exists() or not Path("/sys/fs/cgroup/unified").exists(), "those of version 1 are always root's"
+        pytest.skip("this host hands no controllers down")
+
+
+def pod(name: str, script: str, limits: dict[str, str], **spec: Any) -> dict[str, Any]:
+    container = {"name": "main", "image": "debian", "command": ["sh", "-c", script], "resources": {"limits": limits}}
+    whole = {"containers": [container], "nodeName": "node01", "restartPolicy": "Never", "terminationGracePeriodSeconds": 1, **spec}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": whole}
+
+
+def test_memory_ends_at_the_limit_also_for_an_exec_and_a_resize_moves_it(kubectl: Kubectl) -> None:
+    kubectl.apply(pod("greedy", f"exec {GREEDY}", {"memory": "32Mi"}))
+    kubectl.apply(pod("modest", "exec sleep 1000", {"memory": "32Mi"}))
+    kubectl.wait("jsonpath={.status.containerStatuses[0].state.terminated.reason}=OOMKilled", "pod/greedy")
+    kubectl.wait("condition=Ready", "pod/modest")
+    assert kubectl.run("exec", "modest", "--", *GREEDY.split()).returncode == 137
+    more = {"spec": {"containers": [{"name": "main", "resources": {"limits": {"memory": "200Mi"}}}]}}
+    kubectl("patch", "pod", "modest", "--subresource=resize", "-p", json.dumps(more))
+    eventually(lambda: kubectl.run("exec", "modest", "--", *GREEDY.split()).returncode == 0)
+
+
+def test_throttling_and_writes_are_counted_and_a_pods_group_goes_with_it(cluster: Cluster, kubectl: Kubectl) -> None:
+    script = "dd if=/dev/zero of=/var/tmp/x bs=1M count=2 conv=fsync; while :; do :; done"
+    kubectl.apply(pod("busy", script, {"cpu": "30m"}))
+
+    def counted() -> dict[str, float]:
+        text = kubectl("get", "--raw", "/api/v1/nodes/node01/proxy/metrics/cadvisor")
+        return {name: float(value) for name, value in re.findall(r'^container_(\w+)_total{.*pod="busy"} (\S+)', text, re.MULTILINE)}
+
+    is_on_disk = cluster.on("node01", "stat", "-f", "-c%T", "/") != "tmpfs\n"
+    seen = eventually(counted, lambda seen: seen.get("cpu_cfs_throttled_seconds") and seen.get("fs_writes_bytes", -1) >= is_on_disk * (2 << 20))
+    assert seen["cpu_cfs_periods"] >= seen["cpu_cfs_throttled_periods"] > 0
+    assert "network_receive_bytes" in seen
+    groups = f"find /sys/fs/cgroup -name '*pod{kubectl.jsonpath('{.metadata.uid}', 'pod', 'busy')[:8]}*' || true"
+    assert "kubepods" in cluster.typed("node01", groups)
+    kubectl("delete", "pod", "busy")
+    eventually(lambda: not cluster.typed("node01", groups))
+    metrics = kubectl("get", "--raw", "/api/v1/nodes/node01/proxy/metrics")
+    assert {"create", "destroy"} <= set(re.findall(r'kubelet_cgroup_manager_duration_seconds_count{operation_type="(\w+)"', metrics))
+
+
+def test_set_property_limits_a_service_that_runs_and_its_next_start(cluster: Cluster) -> None:
+    unit = f"[Service]\nExecStart=sh -c 'read go < /run/greedy.go; exec {GREEDY}'"
+    cluster.typed("node01", f'mkfifo /run/greedy.go; echo "{unit}" > /etc/systemd/system/greedy.service; systemctl start greedy')
+
+    def end() -> str:
+        cluster.typed("node01", "systemctl start greedy; echo > /run/greedy.go")
+        return eventually(lambda: cluster.typed("node01", "systemctl is-active greedy || true").strip(), ("failed", "inactive").__contains__)
+
+    try:
+        assert cluster.typed("node01", "systemctl set-property greedy MemoryMax=30M CPUQuota=50% TasksMax=10") == ""
+        shown = cluster.typed("node01", "systemctl show greedy -p MemoryMax,CPUQuotaPerSecUSec,TasksMax")
+        assert sorted(shown.split()) == ["CPUQuotaPerSecUSec=500ms", f"MemoryMax={30 << 20}", "TasksMax=10"]
+        assert [end(), end()] == ["failed", "failed"]
+        cluster.typed("node01", "systemctl set-property --runtime greedy MemoryMax=infinity")
+        assert end() == "inactive"
+        assert "Failed to parse CPUQuota=half" in cluster.refused("node01", "systemctl set-property greedy CPUQuota=half")
+    finally:
+        removed = cluster.typed("node01", "systemctl stop greedy; rm /run/greedy.go /etc/systemd/system/greedy.service; systemctl revert greedy")
+    assert 'Removed "/etc/systemd/system.control/greedy.service.d/50-MemoryMax.conf"' in removed
