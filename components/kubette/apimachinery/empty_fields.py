@@ -158,6 +158,7 @@ _POINTERS = frozenset(
         "ClusterTrustBundleProjection.name",
         "ClusterTrustBundleProjection.signerName",
         "Container.restartPolicy",
+        "CustomResourceSubresourceScale.labelSelectorPath",
         "DeploymentSpec.replicas",
         "Device.nodeName",
         "DeviceAttribute.version",
@@ -173,6 +174,7 @@ _POINTERS = frozenset(
         "IngressClassParametersReference.apiGroup",
         "IngressClassParametersReference.namespace",
         "IngressPortStatus.error",
+        "JSONSchemaProps.$ref",
         "LocalVolumeSource.fsType",
         "MutatingWebhook.reinvocationPolicy",
         "MutatingWebhook.timeoutSeconds",
@@ -192,6 +194,7 @@ _POINTERS = frozenset(
         "TypedObjectReference.apiGroup",
         "TypedObjectReference.namespace",
         "ValidatingWebhook.timeoutSeconds",
+        "ValidationRule.reason",
         "VolumeNodeResources.count",
     ]
 )
@@ -207,5 +210,5 @@ def keeps_empty_string(struct: str, field: str) -> bool:
 
 
 def keeps_empty_list(struct: str, field: str) -> bool:
-    """Where an absent list gets a default and an empty one is a mistake."""
-    return (struct, field) == ("HPAScalingRules", "policies")
+    """Where an absent list is fine and an empty one is a mistake."""
+    return (struct, field) in (("HPAScalingRules", "policies"), ("JSONSchemaProps", "dependencies"))

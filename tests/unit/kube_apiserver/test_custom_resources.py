@@ -1,6 +1,7 @@
 """Custom resources through the whole server. Words and codes are compared with upstream's in component/test_custom_resources_beside_real.py."""
 
 import asyncio
+import json
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,7 @@ from harness import api_in_process
 from harness.api_in_process import Api
 from harness.custom_resources import APPLY, CRDS, MERGE, Object, converting, definition, version, widget, widgets
 from kubette.apimachinery import meta
+from kubette.kube_apiserver.catalogue import openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 from kubette.kube_apiserver.storage.store import Store
 
@@ -168,3 +170,16 @@ async def test_a_snapshot_stays_as_it_was_and_a_group_version_has_one_owner(api:
     catalogue.replace_remote([RemoteAPI(GROUP, "v1", 1, 1), RemoteAPI("apps", "v1", 1, 1)])
     assert [one.find(GROUP, "v1", "widgets") is not None for one in (first, second, catalogue.current)] == [False, True, False]
     assert catalogue.current.remote("apps", "v1") is None
+
+
+async def test_what_is_nested_too_deeply_is_refused_and_what_is_taken_can_be_changed_and_published(api: Api) -> None:
+    def nested(depth: int) -> Any:
+        return json.loads('{"a":' * depth + "1" + "}" * depth)
+
+    await define(api, definition(GROUP, version(status="{type: array, items: " * 93 + "{type: string}" + "}" * 93)))
+    assert api.app.core.resources.openapi.v2(openapi_protobuf.MEDIA_TYPE).body
+    await done(api, "POST", widgets(V1), widget(V1, spec=nested(100)))
+    await done(api, "PATCH", f"{widgets(V1)}/a", {"spec": {"b": 1}})
+    for method, rest, media_type in (("POST", "", "application/json"), ("PATCH", "/a", MERGE), ("PATCH", "/a?fieldManager=m", APPLY)):
+        refused = await api(method, widgets(V1) + rest, widget(V1, spec=nested(600)), content_type=media_type)
+        assert (refused.status, "depth" in refused.body["message"]) == (400, True)

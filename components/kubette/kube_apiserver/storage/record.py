@@ -13,6 +13,7 @@ from kubette.api import conversions
 from kubette.api.kinds import KINDS
 from kubette.apimachinery import codec, protobuf, status
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.extensions.custom_resources import v1beta1
 from kubette.kube_apiserver.kinds import lookup
 
 Object = dict[str, Any]
@@ -51,6 +52,8 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
     obj = decode(value)
     if value.startswith(protobuf.MAGIC):
         obj = _as_upstream_reads(obj, head)
+    elif (obj.get("apiVersion"), obj.get("kind")) == (v1beta1.API_VERSION, "CustomResourceDefinition"):
+        obj = v1beta1.to_v1(obj)
     obj.setdefault("metadata", {})["resourceVersion"] = str(revision)
     return orjson.dumps(obj)
 

@@ -13,6 +13,7 @@ from kubette.kube_apiserver.filters import bodies
 Object = dict[str, Any]
 
 SHOWN_BYTES_MAX = 30  # of a body that is no object
+FREE_DEPTH_MAX = 100  # every walk along a value is recursive, and the encoder ends at 255
 SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # how upstream's table of kinds calls itself
 
 
@@ -93,6 +94,7 @@ def conform(
     """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the error of a text."""
     kind, version = str(obj["kind"]), str(obj["apiVersion"])
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
+    check_depth(call, obj)
     unknown: list[str] = []
     if schema is not None:
         try:
@@ -108,6 +110,23 @@ def conform(
         raise refuse(validation.strict_decoding_error(texts), None)
     for text in texts:
         call.warn(text)
+
+
+def check_depth(call: Call, document: Object | list[Any]) -> None:
+    """For the kinds whose schemas do not limit how deep they are. Raises BadRequest."""
+    kind = call.resource.kind
+    if kind.is_custom or kind.group == "apiextensions.k8s.io":
+        for name, part in document.items() if isinstance(document, dict) else [("", document)]:
+            # Managed fields repeat the object a few levels further down.
+            if _depth(part) > FREE_DEPTH_MAX + (10 if name == "metadata" else 0):
+                raise status.bad_request(f"exceeded max depth: a {kind.kind} may be nested {FREE_DEPTH_MAX} levels deep")
+
+
+def _depth(value: Any) -> int:
+    depth, level = 0, [value]
+    while level := [one for one in level if type(one) in (dict, list)]:
+        depth, level = depth + 1, [inner for one in level for inner in (one.values() if type(one) is dict else one)]
+    return depth
 
 
 def _cannot(kind: str, given_kind: str, api_version: str, why: str) -> str:

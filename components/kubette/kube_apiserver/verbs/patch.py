@@ -91,6 +91,7 @@ async def read(call: Call, field_validation: str) -> Change:
             raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(document)} into Go value of type {DECODERS_TYPE[patch_type]}")
     except (codec.CodecError, patch.PatchError) as error:
         raise status.bad_request(f"{prefix}{error}") from None
+    body.check_depth(call, document)
     repeated = codec.duplicate_keys(raw) if field_validation != validation.IGNORE else ()
     words = "json patch duplicate field" if patch_type == JSON_PATCH else "duplicate field"
     return Change(patch_type, document, tuple(f'{words} "{path}"' for path in repeated))
@@ -165,6 +166,7 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
     if field_validation == validation.WARN:
         for text in repeated:
             call.warn(text)
+    body.check_depth(call, config)
     return config
 
 

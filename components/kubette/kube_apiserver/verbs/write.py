@@ -248,7 +248,8 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
     """The author owns what he said; what a webhook or a policy has made of it is nobody's."""
     if said is not mutated:
         call.resource.strategy.prepare_for_update(said, old, subresource, call.context())
-    apply.track_update(old, said, manager, call.resource.stored.api_version, call.core.now(), stored_schema(call), subresource)
+    time = "" if subresource == "scale" else call.core.now()  # upstream loses it on the way from the Scale
+    apply.track_update(old, said, manager, call.resource.stored.api_version, time, stored_schema(call), subresource)
     restore(mutated["metadata"], said["metadata"], "managedFields")
 
 

@@ -37,8 +37,8 @@ def schema(node: Object) -> Struct:
     return _struct(node, _SCHEMA)
 
 
-def versions(entries: list[Object]) -> list[Struct] | None:
-    return [_struct(entry, _VERSION) for entry in entries] or None
+def versions(entries: list[Object]) -> list[Struct]:
+    return [_struct(entry, _VERSION) for entry in entries]
 
 
 def _struct(obj: Object, fields: str) -> Struct:

@@ -20,7 +20,7 @@ def obstacle(schema: Node) -> str:
     """Why the question cannot even be asked: JSON Schema that Kubernetes has no use for. Empty if it can."""
     for node in keywords.every(schema):
         for keyword in _FOREIGN:
-            if keyword in node and node[keyword] != "":
+            if keyword in node and (node[keyword] or keyword == "additionalItems"):
                 return f"OpenAPIV3Schema '{keyword.replace('$schema', 'schema')}' is not supported"
         if isinstance(node.get("items"), list) and node["items"]:
             return "OpenAPIV3Schema 'items' must be a schema, but is an array"

@@ -29,6 +29,7 @@ Errors = Iterator[FieldError]
 
 SELECTABLE_FIELDS_MAX = 8
 WARNING_BYTES_MAX = 256
+_ONE_STORED = "must have exactly one version marked as storage version"
 _SHAREABLE = ("schema", "subresources", "additionalPrinterColumns", "selectableFields")
 _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
@@ -47,7 +48,7 @@ class CustomResourceDefinitionStrategy(Strategy):
         if kind := given.get("kind"):
             given.setdefault("singular", kind.lower())
             given.setdefault("listKind", kind + "List")
-        for version in spec.setdefault("versions", []):
+        for version in spec.get("versions", ()):
             version |= {name: version.get(name, False) for name in ("served", "storage")}
         conversion = spec.setdefault("conversion", {"strategy": "None"})
         if not any(value != [] for value in conversion.get("webhook", {}).values()):
@@ -91,7 +92,7 @@ class CustomResourceDefinitionStrategy(Strategy):
 
 
 def _schemas(crd: Object) -> list[Node]:
-    return [schema for schema in map(keywords.of_version, crd["spec"]["versions"]) if schema is not None]
+    return [schema for schema in map(keywords.of_version, crd["spec"].get("versions", ())) if schema is not None]
 
 
 def _string_formats(crd: Object) -> list[str]:
@@ -99,7 +100,7 @@ def _string_formats(crd: Object) -> list[str]:
 
 
 def _note_storage_version(obj: Object) -> None:
-    storage = [version.get("name", "") for version in obj["spec"]["versions"] if version.get("storage")][:1]
+    storage = [version.get("name", "") for version in obj["spec"].get("versions", ()) if version.get("storage")][:1]
     obj["status"] = {**obj["status"], "storedVersions": list(dict.fromkeys([*(obj["status"].get("storedVersions") or ()), *storage]))}
 
 
@@ -115,7 +116,7 @@ def _choice(value: str | None, choices: tuple[str, ...], path: str) -> Errors:
 
 def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
     spec = crd["spec"]
-    versions = spec["versions"]
+    versions = spec.get("versions", [])
     shared = {name: versions[0][name] for name in _SHAREABLE if versions and all(name in one and one[name] == versions[0][name] for one in versions)}
     own = [{name: value for name, value in version.items() if name not in shared} for version in versions]
     former = _schemas(old) if old is not None else []
@@ -142,7 +143,7 @@ def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
         yield from (invalid(f"{path}.deprecationWarning", version["deprecationWarning"], why) for why in _warning_faults(version))
         yield from schema_errors(version, [versions[index]], f"{path}.schema")
         yield from _views(version, path, "`version.schema.openAPIV3Schema` is not included")
-    yield from _versions_together(own)
+    yield from _versions_together(own) if "versions" in spec else [invalid("spec.versions", None, _ONE_STORED)]
     yield from (required(f"spec.names.{name}") for name in ("plural", "singular", "kind", "listKind") if not spec["names"].get(name))
     yield from _names(spec["names"], "spec.names")
     yield from schema_errors(shared, versions, "spec.validation")
@@ -191,7 +192,7 @@ def _versions_together(versions: list[Object]) -> Errors:
     if len({version.get("name", "") for version in versions}) < len(versions):
         yield invalid("spec.versions", internal_form.versions(versions), "must contain unique version names")
     if sum(version["storage"] for version in versions) != 1:
-        yield invalid("spec.versions", internal_form.versions(versions), "must have exactly one version marked as storage version")
+        yield invalid("spec.versions", internal_form.versions(versions), _ONE_STORED)
     if versions and versions[0].get("name"):
         yield from _label(versions[0]["name"], "spec.version")
 
@@ -313,7 +314,7 @@ def _stored_versions(crd: Object) -> Errors:
         yield invalid(path, None, "must have at least one stored version")
         return
     unmatched = set(stored)
-    for version in crd["spec"]["versions"]:
+    for version in crd["spec"].get("versions", ()):
         name = version.get("name", "")
         if version["storage"] and name not in unmatched:
             yield invalid(path, stored, f"must have the storage version {name}")
