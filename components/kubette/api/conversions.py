@@ -71,6 +71,8 @@ def _hpa_to_v1(obj: Object) -> Object:
     spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
     metrics, current = spec.pop("metrics", None) or [], status.pop("currentMetrics", None) or []
     others, other_current = [], []
+    if status:
+        status.setdefault("currentReplicas", 0)  # v1 always writes it
     for metric in metrics:
         if _is_cpu_utilization(metric, "target") and "targetCPUUtilizationPercentage" not in spec:
             spec["targetCPUUtilizationPercentage"] = metric["resource"]["target"]["averageUtilization"]

@@ -253,16 +253,16 @@ def _merge_value(original: Any, patch: Any, schema: Schema | None, order: list[A
         # A list that is new is taken as it is, whatever its keys.
         if isinstance(original, list) or order is not None:
             return _merge_list(original if isinstance(original, list) else [], patch, schema, order)
-    return _plain(patch)
+    return _plain(patch, keeps_nulls=isinstance(original, list))
 
 
-def _plain(value: Any) -> Any:
-    """A patch's value where there was none: without nulls and directives."""
+def _plain(value: Any, keeps_nulls: bool = False) -> Any:
+    """A patch's value where there was none: without nulls and directives. In new items of an old list upstream leaves the nulls."""
     if isinstance(value, dict):
-        return {key: _plain(item) for key, item in value.items() if item is not None and not _is_directive(key)}
+        return {key: _plain(item, keeps_nulls) for key, item in value.items() if (keeps_nulls or item is not None) and not _is_directive(key)}
     if isinstance(value, list):
         kept = [item for item in value if not (isinstance(item, dict) and item.get(_DIRECTIVE) in ("delete", "replace"))]
-        return [_plain(item) for item in kept]
+        return [_plain(item, keeps_nulls) for item in kept]
     return value
 
 
@@ -301,7 +301,7 @@ def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: li
             raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(item)}")
         plain.append(item)
         if position is None:
-            merged.append(_plain(item))
+            merged.append(_plain(item, keeps_nulls=True))
         else:
             merged[position] = _merge_map(merged[position], item, items)
     return _ordered(merged, order if order is not None else plain, original, merge_key)

@@ -108,7 +108,7 @@ _UNSTRUCTURED_KINDS = {str: "string", bool: "bool", int: "int64", float: "float6
 def unstructured_words(error: DecodeError) -> str:
     """The same fault as the other decoder finds it, which makes structs out of maps (runtime.DefaultUnstructuredConverter): patches that are no JSON text."""
     if error.schema is None:
-        return str(error)
+        return f"error decoding from json: {error}" if str(error).startswith("illegal base64") else str(error)
     found, wanted = _UNSTRUCTURED_KINDS[type(error.value)], _go_type(error.schema)
     match error.schema.type:
         case "object":

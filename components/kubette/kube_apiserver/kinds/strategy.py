@@ -39,6 +39,8 @@ class Strategy:
 
     # Which names are valid (upstream's ValidateNameFunc).
     name_check: NameCheck = staticmethod(names.dns1123_subdomain)
+    # An update checks `generateName` by it again.
+    rechecks_name = True
     # Whether `metadata.generation` counts changes of the spec.
     has_generation = False
     # PUT of an absent object creates it.
@@ -122,7 +124,12 @@ class Strategy:
         errors += object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else []
         if subresource == "status":
             return errors + self.validate_status(obj, old)
-        return errors + object_meta.generated_name(obj, self.name_check) + self.validate_spec(obj) + self.validate_transition(obj, old)
+        errors += object_meta.generated_name(obj, self.name_check) if self.rechecks_name else []
+        return errors + self.validate_change(obj, old)
+
+    def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
+        """An update of the spec. A few kinds ask the two in the other order, or the second alone."""
+        return self.validate_spec(obj) + self.validate_transition(obj, old)
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
         """What must hold of the object whenever its spec is written."""

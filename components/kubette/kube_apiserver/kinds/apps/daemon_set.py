@@ -66,6 +66,9 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
             errors.append(field_errors.not_supported("spec.updateStrategy", strategy, ("RollingUpdate", "OnDelete")))
         return errors + not_negative(spec.get("revisionHistoryLimit"), "spec.revisionHistoryLimit")
 
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        return self.validate_transition(obj, old) + self.validate_spec(obj)
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         fields = ("desiredNumberScheduled", "currentNumberScheduled", "numberReady", "updatedNumberScheduled", "numberAvailable")
         node_selector = cells.labels((cells.template(obj).get("spec") or {}).get("nodeSelector"))

@@ -35,6 +35,7 @@ def _drop_tolerances(obj: Object, context: Context) -> None:
 
 
 class HorizontalPodAutoscalerStrategy(Strategy):
+    rechecks_name = False
     initial_status = {"desiredReplicas": 0, "currentMetrics": None}
     printer_columns = cells.columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age")
 

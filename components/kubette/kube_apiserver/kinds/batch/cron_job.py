@@ -18,10 +18,11 @@ _SUFFIX_LENGTH = 11
 
 
 class CronJobStrategy(Strategy):
+    rechecks_name = False
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns(
-        "Name", "Schedule", "Timezone", "Suspend", "Active#", "Last Schedule", "Age", "Containers*", "Images*", "Selector*"
+        "Name", "Schedule", "Timezone", "Suspend?", "Active#", "Last Schedule", "Age", "Containers*", "Images*", "Selector*"
     )
 
     def default(self, obj: Object) -> None:

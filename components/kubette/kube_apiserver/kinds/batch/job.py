@@ -116,6 +116,9 @@ class JobStrategy(Strategy):
             wrong += workload.unmatched(spec.get("template") or {}, selector, "spec.template")
         return errors + wrong
 
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        return _generated_selector(obj) + super().validate_change(obj, old)
+
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         new_spec, old_spec = obj.get("spec") or {}, old.get("spec") or {}
         errors = _completions_transition(new_spec, old_spec)
@@ -157,7 +160,7 @@ def _generated_selector(obj: Object) -> Errors:
         return []
     labels, expected = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}, _generated_labels(obj)
     errors = [
-        field_errors.invalid(key("spec.template.metadata.labels", name), labels, f"must be '{value}'")
+        FieldError("Invalid value" if name in labels else "Required value", key("spec.template.metadata.labels", name), labels, f"must be '{value}'")
         for name, value in expected.items()
         if labels.get(name) != value
     ]

@@ -46,6 +46,7 @@ PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL
 
 
 class CertificateSigningRequestStrategy(Strategy):
+    rechecks_name = False
     name_check = staticmethod(names.path_segment)
     initial_status = {}
     selectable = ("spec.signerName",)

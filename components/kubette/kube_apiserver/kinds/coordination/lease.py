@@ -5,22 +5,18 @@ from typing import Any
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
 
 class LeaseStrategy(Strategy):
+    gated = {"CoordinatedLeaderElection": ("spec.strategy", "spec.preferredHolder")}
+    rechecks_name = False
     qualified_finalizers = False
     allow_create_on_update = True
     allow_unconditional_update = False
     printer_columns = cells.columns("Name", "Holder", "Age")
-
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
-        super().prepare_for_create(obj, context)
-        if not context.features["CoordinatedLeaderElection"]:
-            for name in ("strategy", "preferredHolder"):
-                (obj.get("spec") or {}).pop(name, None)
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = obj.get("spec") or {}

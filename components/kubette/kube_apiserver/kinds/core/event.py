@@ -29,7 +29,7 @@ class EventStrategy(Strategy):
         "source",
         "type",
     )
-    printer_columns = cells.columns("Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count#*", "Name*")
+    printer_columns = cells.columns("Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count*", "Name*")
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         source = (obj.get("source") or {}).get("component") or obj.get("reportingComponent") or ""

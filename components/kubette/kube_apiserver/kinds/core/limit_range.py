@@ -88,7 +88,8 @@ def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
     for field, less, more, less_text, more_text in _ORDER:
         if less in amounts and more in amounts and amounts[less] > amounts[more]:
             text = f"{less_text} {amounts[less]} is greater than {more_text} {amounts[more]}"
-            errors.append(field_errors.invalid(key(child(path, field), name), str(amounts[field]), text))
+            shown = amounts[less if (less, field) == ("min", "default") else field]  # as upstream
+            errors.append(field_errors.invalid(key(child(path, field), name), str(shown), text))
     ratio, where = amounts.get("maxLimitRequestRatio"), key(child(path, "maxLimitRequestRatio"), name)
     if ratio is not None:
         if ratio < quantity.parse("1"):

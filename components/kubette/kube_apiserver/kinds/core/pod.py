@@ -4,12 +4,13 @@ from typing import Any
 
 from kubette.api import qos
 from kubette.api.pod_containers import without_ephemeral
-from kubette.apimachinery import field_errors, go_structs, meta
+from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import pod_resize, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import app_armor, container_validation, feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 # Since this release `metadata.generation` of pods counts (PodObservedGenerationTracking, on by default).
@@ -132,7 +133,8 @@ class PodStrategy(Strategy):
                 if not new_container.get("image"):
                     errors.append(field_errors.required(f"spec.{name}[{new_list.index(new_container)}].image"))
                 new_container["image"] = old_container.get("image")
-        errors += _deadline(new_spec, old_spec)
+        if wrong := _deadline(new_spec, old_spec):
+            return errors + wrong
         restore(allowed, old_spec, "activeDeadlineSeconds")
         errors += _tolerations_only_grow(new_spec.get("tolerations") or [], old_spec.get("tolerations") or [])
         restore(allowed, old_spec, "tolerations")
@@ -140,8 +142,8 @@ class PodStrategy(Strategy):
             restore(allowed, old_spec, "terminationGracePeriodSeconds")
         old_gates = [gate.get("name") for gate in old_spec.get("schedulingGates") or []]
         errors += _gates_only_shrink(new_spec.get("schedulingGates") or [], old_gates)
+        restore(allowed, old_spec, "schedulingGates")
         if old_gates:
-            restore(allowed, old_spec, "schedulingGates")
             # While it is gated a pod may be made more demanding about its node.
             restore(allowed, old_spec, "nodeSelector")
             restore(allowed, old_spec, "affinity")
@@ -155,7 +157,9 @@ class PodStrategy(Strategy):
         return [] if new_name == old_name else [field_errors.forbidden("status.nodeName", "may not be changed directly")]
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        texts = app_armor.warnings(meta.annotations(obj)) if old is None else []
+        if old is not None:
+            return []  # nothing of it could be mended now
+        texts = app_armor.warnings(meta.annotations(obj))
         return texts + pod_warnings.template_warnings(obj.get("spec") or {}, "spec", meta.annotations(obj))
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
@@ -213,8 +217,8 @@ def _deadline(new: Object, old: Object) -> list[FieldError]:
             if current is None
             else [field_errors.invalid("spec.activeDeadlineSeconds", None, "must not update from a positive integer to nil value")]
         )
-    if wanted < 0:
-        return [field_errors.invalid("spec.activeDeadlineSeconds", wanted, "must be greater than or equal to 0")]
+    if not 0 <= wanted <= INT32_MAX:
+        return [field_errors.invalid("spec.activeDeadlineSeconds", wanted, names.between(0, INT32_MAX))]
     if current is not None and current < wanted:
         return [field_errors.invalid("spec.activeDeadlineSeconds", wanted, "must be less than or equal to previous value")]
     return []
@@ -232,7 +236,9 @@ def _tolerations_only_grow(new: list[Any], old: list[Any]) -> list[FieldError]:
 
 def _gates_only_shrink(new: list[Any], old_names: list[Any]) -> list[FieldError]:
     return [
-        field_errors.forbidden(f"spec.schedulingGates[{index}].name", f"only deletion is allowed, but found new scheduling gate '{gate.get('name')}'")
+        field_errors.forbidden(
+            f"spec.schedulingGates[{index}].name", f"only deletion is allowed, but found new scheduling gate '{gate.get('name', '')}'"
+        )
         for index, gate in enumerate(new)
         if gate.get("name") not in old_names
     ]

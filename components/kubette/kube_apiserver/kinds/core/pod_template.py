@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 class PodTemplateStrategy(Strategy):
     """The core group's PodTemplate objects."""
 
+    rechecks_name = False
     has_generation = True
     printer_columns = cells.columns("Name", "Containers", "Images", "Pod Labels")
 

@@ -17,6 +17,7 @@ Errors = list[FieldError]
 class ReplicationControllerStrategy(ReplicaSetStrategy):
     """Its selector is a map, and its template may be missing."""
 
+    rechecks_name = True
     status_keeps_labels = False
     printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
 

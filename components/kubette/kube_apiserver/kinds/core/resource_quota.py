@@ -44,6 +44,7 @@ _NOT_FOR_IT = "unsupported scope applied to resource"
 
 
 class ResourceQuotaStrategy(Strategy):
+    rechecks_name = False
     initial_status = {}
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Request", "Limit", "Age")

@@ -16,6 +16,7 @@ _CLIENT_IP_TIMEOUT_S = 10800
 
 
 class ServiceStrategy(Strategy):
+    rechecks_name = False
     name_check = staticmethod(names.dns1035_label)
     initial_status = {"loadBalancer": {}}
     allow_create_on_update = True
@@ -110,7 +111,7 @@ def _keep_allocated(spec: Object, old: Object) -> None:
             if not spec.get("clusterIPs") or spec["clusterIPs"] == old.get("clusterIPs"):
                 spec["clusterIPs"] = [spec["clusterIP"]]
         for name in ("ipFamilies", "ipFamilyPolicy"):
-            if not spec.get(name) and old.get(name):
+            if name not in spec and old.get(name):
                 spec[name] = old[name]
     if not needs_ip:
         for name in ("clusterIP", "clusterIPs"):

@@ -8,7 +8,18 @@ from kubette.kube_apiserver.kinds.strategy import Object, immutable
 
 Errors = list[FieldError]
 # What nobody may change of an event that came by events.k8s.io, beside `related` and who reports.
-_FIXED = ("involvedObject", "reason", "message", "source", "firstTimestamp", "lastTimestamp", "count", "type", "eventTime", "action")
+_FIXED = {
+    "involvedObject": None,
+    "reason": "",
+    "message": "",
+    "source": None,
+    "firstTimestamp": None,
+    "lastTimestamp": None,
+    "count": 0,
+    "type": "",
+    "eventTime": None,
+    "action": "",
+}
 
 
 class EventStrategy(event.EventStrategy):
@@ -35,8 +46,8 @@ class EventStrategy(event.EventStrategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         errors = _series(obj) if obj.get("series") != old.get("series") else []
-        for name in _FIXED:
-            errors += immutable(obj.get(name) or None, old.get(name) or None, name)
+        for name, zero in _FIXED.items():
+            errors += immutable(obj.get(name) or zero, old.get(name) or zero, name)
         errors += immutable(obj.get("related"), old.get("related"), "related")
         errors += immutable(obj.get("reportingComponent") or "", old.get("reportingComponent") or "", "reportingController")
         return errors + immutable(obj.get("reportingInstance") or "", old.get("reportingInstance") or "", "reportingInstance")

@@ -12,6 +12,7 @@ Errors = list[FieldError]
 
 
 class ServiceCIDRStrategy(Strategy):
+    rechecks_name = False
     initial_status = {}
     printer_columns = cells.columns("Name", "CIDRs", "Age")
 
@@ -26,10 +27,18 @@ class ServiceCIDRStrategy(Strategy):
             except ValueError:
                 text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
                 errors.append(field_errors.invalid(child("spec.cidrs", index), cidr, text))
+        if not errors and len({":" in cidr for cidr in cidrs}) < len(cidrs):
+            why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64"
+            errors.append(field_errors.invalid("spec.cidrs", cidrs, why if len(cidrs) == 2 else "may only hold up to 2 values"))
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("cidrs"), (old.get("spec") or {}).get("cidrs"), "spec.cidrs")
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        """A range of the other family may be added."""
+        cidrs, before = cells.spec(obj).get("cidrs"), old["spec"]["cidrs"]
+        if len(cidrs or ()) not in (len(before), 2):
+            return immutable(cidrs, before, "spec.cidrs")
+        errors = [error for index, cidr in enumerate(before) for error in immutable(obj["spec"]["cidrs"][index], cidr, child("spec.cidrs", index))]
+        return errors or (self.validate_spec(obj) if cidrs != before else [])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), ",".join(cells.spec(obj).get("cidrs") or []), cells.age(obj, now)]

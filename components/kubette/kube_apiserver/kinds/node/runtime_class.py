@@ -36,7 +36,7 @@ class RuntimeClassStrategy(Strategy):
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj.get("handler"), old.get("handler"), "handler")
+        return immutable(obj.get("handler", ""), old.get("handler"), "handler")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), obj.get("handler") or "", cells.age(obj, now)]

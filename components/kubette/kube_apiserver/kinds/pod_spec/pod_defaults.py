@@ -54,7 +54,7 @@ def image_tag(image: str) -> str:
     if "@" in image:
         return ""
     name, _, tag = image.rpartition("/")[2].partition(":")
-    return tag or ("latest" if name == name.lower() and len(image) <= _IMAGE_NAME_LENGTH_MAX else "")
+    return tag or ("latest" if name == name.lower() and 0 < len(image) <= _IMAGE_NAME_LENGTH_MAX else "")
 
 
 def default_container(container: Object, host_network: bool = False) -> None:

@@ -153,7 +153,7 @@ def _names(spec: Object, path: str) -> Errors:
         errors += [field_errors.invalid(child(path, "runtimeClassName"), spec["runtimeClassName"], text) for text in problems]
     policy = spec.get("preemptionPolicy")
     if policy is not None:
-        errors += field_checks.one_of(policy, child(path, "preemptionPolicy"), ("Never", "PreemptLowerPriority"))
+        errors += field_checks.one_of(policy, child(path, "preemptionPolicy"), ("PreemptLowerPriority", "Never"))
     return errors
 
 

@@ -13,6 +13,7 @@ Errors = list[FieldError]
 
 
 class PodDisruptionBudgetStrategy(Strategy):
+    rechecks_name = False
     name_check = staticmethod(names.path_segment)  # upstream's validation leaves the name out
     qualified_finalizers = False
     has_generation = True

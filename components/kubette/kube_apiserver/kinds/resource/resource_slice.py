@@ -8,6 +8,7 @@ from kubette.apimachinery.field_errors import child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     QUALIFIED_NAME,
@@ -35,6 +36,7 @@ _SEMVER = re.compile(rf"{_NUMBER}(\.{_NUMBER}){{2}}(-{_PRERELEASE}(\.{_PRERELEAS
 
 
 class ResourceSliceStrategy(Strategy):
+    rechecks_name = False
     has_generation = True
     selectable = ("spec.nodeName", "spec.driver")
     gated = {
@@ -66,9 +68,11 @@ class ResourceSliceStrategy(Strategy):
         super().prepare_for_create(obj, context)
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
-        if context is not None:
-            _stamp_taints(obj, context.now)
-        super().prepare_for_update(obj, old, subresource, context)
+        """As upstream, the generation counts also a change that is dropped."""
+        assert context is not None
+        _stamp_taints(obj, context.now)
+        super().prepare_for_update(obj, old, subresource)
+        gated_fields.drop_disabled(self.gated, obj, old, context.features)
 
     def validate_spec(self, obj: Object) -> Errors:
         return all_of(_ORIGIN, _PLACE, _one_place, _CONTENT, _places_of_devices)(obj["spec"], "spec")
@@ -78,6 +82,9 @@ class ResourceSliceStrategy(Strategy):
         errors = immutable(spec["pool"].get("name", ""), before["pool"]["name"], "spec.pool.name")
         errors += immutable(spec.get("driver", ""), before["driver"], "spec.driver")
         return errors + immutable(spec.get("nodeName"), before.get("nodeName"), "spec.nodeName")
+
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        return self.validate_transition(obj, old) + self.validate_spec(obj)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -13,6 +13,7 @@ Errors = list[FieldError]
 
 
 class PriorityClassStrategy(Strategy):
+    rechecks_name = False
     printer_columns = cells.columns("Name", "Value#", "Global-Default?", "Age", "PreemptionPolicy")
 
     def default(self, obj: Object) -> None:
@@ -37,7 +38,7 @@ class PriorityClassStrategy(Strategy):
         policy = obj.get("preemptionPolicy")
         return field_checks.one_of(policy, "preemptionPolicy", ("PreemptLowerPriority", "Never"))
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: Object, old: Object) -> Errors:
         errors: Errors = []
         if obj.get("value") != old.get("value"):
             errors.append(field_errors.forbidden("value", "may not be changed in an update."))

@@ -50,7 +50,7 @@ def validate_update(obj: Object, old: Object, path: str = "metadata") -> list[Fi
     if old_metadata.get("deletionTimestamp"):
         added = [one for one in metadata.get("finalizers") or [] if one not in (old_metadata.get("finalizers") or [])]
         if added:
-            listed = ", ".join(json.dumps(one) for one in sorted(added))
+            listed = ", ".join(json.dumps(one) for one in sorted(set(added)))
             text = f"no new finalizers can be added if the object is being deleted, found new finalizers []string{{{listed}}}"
             errors.append(field_errors.forbidden(child(path, "finalizers"), text))
     if not metadata.get("resourceVersion"):

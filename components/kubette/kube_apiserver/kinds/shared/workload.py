@@ -97,6 +97,7 @@ def runs_for_ever(template: Object, path: str, kind: str) -> Errors:
 class WorkloadStrategy(Strategy):
     """What Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
 
+    rechecks_name = False
     has_generation = True
     status_keeps_labels = True
 

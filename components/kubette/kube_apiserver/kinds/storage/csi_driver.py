@@ -5,21 +5,23 @@ from typing import Any
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
 
 Errors = list[FieldError]
 _TOKEN_LIFE_S_MIN = 600
 
 
 class CSIDriverStrategy(Strategy):
+    has_generation = True
+    gated = {"MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",)}
+    rechecks_name = False
     printer_columns = cells.columns(
         "Name", "AttachRequired?", "PodInfoOnMount?", "StorageCapacity?", "TokenRequests", "RequiresRepublish?", "Modes", "Age"
     )
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
-        if not context.features["MutableCSINodeAllocatableCount"]:
-            obj["spec"].pop("nodeAllocatableUpdatePeriodSeconds", None)
+        del obj["metadata"]["generation"]  # upstream begins to count at the first change
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
@@ -49,6 +51,10 @@ class CSIDriverStrategy(Strategy):
             if mode not in ("Persistent", "Ephemeral"):
                 errors.append(field_errors.not_supported("spec.volumeLifecycleModes", mode, ("Persistent", "Ephemeral")))
         return errors
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        paths = {"attachRequired": "spec.attachedRequired", "volumeLifecycleModes": "spec.volumeLifecycleModes"}  # upstream's spelling
+        return [error for name, path in paths.items() for error in immutable(obj["spec"][name], old["spec"].get(name), path)]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
+_MUTABLE_COUNT_SINCE_MINOR = 35
 _NODE_ID_LENGTH_MAX = 256
 
 
@@ -36,6 +37,13 @@ class CSINodeStrategy(Strategy):
                 errors.append(field_errors.duplicate(child(where, "name"), name))
             seen.add(name)
         return errors
+
+    def validate_transition(self, obj: Object, old: Object) -> Errors:
+        """Drivers come and go, but do not change; from some release on the number of their volumes may."""
+        before = {driver.get("name"): driver for driver in cells.spec(old).get("drivers") or ()}
+        free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
+        changed = [one for one in cells.spec(obj).get("drivers") or () if one | free != before.get(one.get("name"), one) | free]
+        return [field_errors.invalid("spec.drivers", driver, field_errors.IMMUTABLE) for driver in changed]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), len(cells.spec(obj).get("drivers") or []), cells.age(obj, now)]

@@ -11,7 +11,7 @@ Errors = list[FieldError]
 
 
 class StorageClassStrategy(Strategy):
-    printer_columns = cells.columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion?", "Age")
+    printer_columns = cells.columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age")
 
     def default(self, obj: Object) -> None:
         obj.setdefault("reclaimPolicy", "Delete")
