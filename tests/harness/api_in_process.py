@@ -49,11 +49,11 @@ class _Payload:
 class _Request(dict[str, Any]):
     """As much of an aiohttp request as handlers of whole answers look at; the library's own mock takes longer to make than the server to answer."""
 
-    transport = None
+    transport = remote = None
 
     def __init__(self, method: str, url: URL, headers: dict[str, str], data: bytes) -> None:
         super().__init__()
-        self.method, self.rel_url, self.query = method, url, url.query
+        self.method, self.rel_url, self.path_qs, self.query = method, url, url.path_qs, url.query
         self.headers = CIMultiDictProxy(CIMultiDict(headers))
         self.content, self.content_length, self.can_read_body = _Payload(data), len(data), bool(data)
 
