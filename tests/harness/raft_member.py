@@ -2,8 +2,8 @@
 
 import random
 
-from kubette.raft.core import Options, Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import ConfState, Entry, HardState, Message, MessageType, Snapshot
 from kubette.raft.node import Node, Ready
 

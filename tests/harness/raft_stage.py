@@ -18,8 +18,9 @@ from dataclasses import dataclass, field
 from harness.datadriven import Command, parse
 from kubette.raft import describe
 from kubette.raft.confchange import ConfChangeError
-from kubette.raft.core import Options, Raft, Role
+from kubette.raft.core import Raft
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import (
     ConfChange,
     ConfChangeType,

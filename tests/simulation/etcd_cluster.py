@@ -23,7 +23,7 @@ from kubette.etcd.services import watch as watch_service
 from kubette.etcd.wal import WalError
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft import describe
-from kubette.raft.core import CAMPAIGN_TRANSFER, Role
+from kubette.raft.member import CAMPAIGN_TRANSFER, Role
 from kubette.raft.messages import ConfChangeType, Entry, EntryType, Message, MessageType
 from simulation.etcd_clients import Client, WatchClient, Witness, make_clients
 from simulation.etcd_machine import Machine, Removed, WatchedWal, base_config

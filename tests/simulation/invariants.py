@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 
 from kubette.raft import describe
-from kubette.raft.core import Role
+from kubette.raft.member import Role
 from kubette.raft.messages import ConfState, Entry
 from kubette.raft.node import Node
 

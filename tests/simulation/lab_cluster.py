@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 
 from kubette.etcd import raft_codec
 from kubette.raft import describe
-from kubette.raft.core import Options, Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import ConfState, Entry, Message, MessageType, ProposalDropped, ReadState, Snapshot
 from kubette.raft.node import Node, Ready
 from simulation.invariants import Invariants, Violation

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 
 from kubette.raft import describe
 from kubette.raft.confchange import ConfChangeError
-from kubette.raft.core import Options, Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import (
     ConfChange,
     ConfChangeType,

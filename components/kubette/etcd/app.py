@@ -77,7 +77,7 @@ async def serve(config: Config, version: str) -> None:
     peer_server, peer_client = tls_contexts.server_context(config.peer_tls), tls_contexts.client_context(config.peer_tls)
     announcements.starting(config, version)
     booted = await bootstrap.open_member(config, peer_client)
-    announcements.started(booted.member_id, booted.cluster_id, booted.node.raft.log.committed, not booted.fresh)
+    announcements.started(booted.member_id, booted.cluster_id, booted.node.committed, not booted.fresh)
     limits = Limits(
         max_request_bytes=config.max_request_bytes,
         max_txn_ops=config.max_txn_ops,

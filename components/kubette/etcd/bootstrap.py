@@ -23,8 +23,8 @@ from kubette.etcd.disk import SYSTEM_DISK, Disk
 from kubette.etcd.membership import Member
 from kubette.etcd.server import empty_state, request_of
 from kubette.etcd_api.metadata_pb2 import Metadata
-from kubette.raft.core import Options
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
 from kubette.raft.node import Node
 

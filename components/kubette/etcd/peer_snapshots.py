@@ -90,7 +90,7 @@ class PeerSnapshots:
     async def _prepare(self, peer: Peer) -> tuple[Outgoing, int]:
         """What to send, and from where on."""
         left = self._outgoing.get(peer.id)
-        if left is not None and left.snapshot.index >= self._server.node.raft.log.offset:
+        if left is not None and left.snapshot.index >= self._server.node.compacted:
             # What follows it is still in the log: it serves as well as a newer one.
             return left, await self._arrived(peer, left)
         self._drop(peer.id)
@@ -135,7 +135,7 @@ class PeerSnapshots:
     def tidy(self) -> None:
         """What interrupted snapshots have left is not kept for ever."""
         # After a crash the state may be ahead of the log, which then still asks for the snapshot.
-        self._arrivals.tidy(self._server.node.raft.log.applied)
+        self._arrivals.tidy(self._server.node.applied)
         for node, outgoing in list(self._outgoing.items()):
             if node not in self._under_way and (not self._server.is_leader or self._server.clock.monotonic() - outgoing.began_s > KEPT_S):
                 self._drop(node)

@@ -13,8 +13,8 @@ from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
 from kubette.etcd.wal import Wal
-from kubette.raft.core import Role
-from kubette.raft.messages import NO_NODE, Entry, EntryType, HardState, Message, MessageType, ProposalDropped, ReadState, Snapshot
+from kubette.raft.member import Role
+from kubette.raft.messages import Entry, EntryType, HardState, Message, MessageType, ProposalDropped, ReadState, Snapshot
 from kubette.raft.node import Node
 
 log = logs.logger(__name__)
@@ -71,7 +71,7 @@ class RaftLoop:
         A member that starts has waited long enough: its first election timeout is cut to the random part, and a single voter
         needs none at all.
         """
-        self.node.raft.election_elapsed = max(0, advance_ticks - 1)
+        self.node.advance_election(max(0, advance_ticks - 1))
         self._campaign_alone = True
         self._wake.set()
 
@@ -137,7 +137,7 @@ class RaftLoop:
         while True:
             following = max(following + self._tick_s, loop.time())
             await asyncio.sleep(following - loop.time())
-            if loop.time() - following > self._tick_s and self.node.raft.role is Role.LEADER:
+            if loop.time() - following > self._tick_s and self.node.is_leader:
                 self.late_heartbeats += 1
             self.node.tick()
             self._watch_disk()
@@ -152,11 +152,11 @@ class RaftLoop:
         Its heartbeats do not wait, so nobody else would stand. Requests for votes do: it cannot lead again before the disk answers.
         """
         self._disk_ticks += 1
-        raft = self.node.raft
-        hangs = self._disk_work is not None and not self._disk_work.done() and self._disk_ticks > 2 * raft.options.election_ticks
-        if hangs and raft.role is Role.LEADER and not raft.tracker.is_singleton():
-            log.warning(f"{raft.id:x} stepped down to follower since its disk does not answer")
-            raft.become_follower(raft.term, NO_NODE)
+        node = self.node
+        hangs = self._disk_work is not None and not self._disk_work.done() and self._disk_ticks > 2 * node.options.election_ticks
+        if hangs and node.is_leader and not node.has_one_voter:
+            log.warning(f"{node.options.id:x} stepped down to follower since its disk does not answer")
+            node.step_down()
 
     async def run(self) -> None:
         """Until cancelled, or until the disk fails: an OSError from here must end the process."""
@@ -169,15 +169,15 @@ class RaftLoop:
                     if self._failure is not None:
                         raise self._failure
                     # After a start the state, and a snapshot of it, may be ahead of the log.
-                    if self._finished_snapshot is not None and self._finished_snapshot[0].index <= self.node.raft.log.applied:
+                    if self._finished_snapshot is not None and self._finished_snapshot[0].index <= self.node.applied:
                         await self._record_snapshot()
                     self._propose_batch()
                     if not self.node.has_ready():
                         break
                     await self._carry_out()
-                if self._campaign_alone and self.node.raft.log.applied == self.node.raft.log.committed:
+                if self._campaign_alone and self.node.applied == self.node.committed:
                     self._campaign_alone = False
-                    if self.node.raft.tracker.is_singleton():
+                    if self.node.has_one_voter:
                         self.node.campaign()
                         self._wake.set()
                 if self._deferred_state is not None and not self._proposals:
@@ -192,7 +192,7 @@ class RaftLoop:
         # Also without a leader: what has timed out must not count as waiting.
         while self._proposals and not self._machine.is_waiting(self._proposals[0][0]):
             self._queued_bytes -= len(self._proposals.popleft()[1])
-        if not self._proposals or self._held or not self.node.raft.lead:
+        if not self._proposals or self._held or not self.node.lead:
             return
         datas: list[bytes] = []
         taken: list[tuple[int, bytes, int]] = []
@@ -221,10 +221,10 @@ class RaftLoop:
             self._queued_bytes += size
             self._held = True
             return
-        self._machine.proposed([request_id for request_id, _, _ in taken], self.node.raft.term)
+        self._machine.proposed([request_id for request_id, _, _ in taken], self.node.term)
 
     def _leads(self, term: int) -> bool:
-        return self.node.raft.role is Role.LEADER and self.node.raft.term == term
+        return self.node.is_leader and self.node.term == term
 
     async def _carry_out(self) -> None:
         ready = self.node.ready()
@@ -245,7 +245,7 @@ class RaftLoop:
             syncing = self._sync()
             # What is committed and on disk already need not wait for what is only now being written. A change of the configuration does, and what
             # follows it: whoever hears of it may ask for the next one at once, which Raft refuses until `advance`.
-            durable = self.node.raft.log.stable
+            durable = self.node.stable
             early = list(takewhile(lambda entry: entry.index <= durable and entry.type is EntryType.NORMAL, committed))
             self._apply(early)
             committed = committed[len(early) :]
@@ -297,9 +297,9 @@ class RaftLoop:
         self._wal.save_snapshot(snapshot.index, snapshot.term)
         # Only what a snapshot covers that is durable, and known to the log, may be forgotten.
         self.on_synced(*await self._sync())
-        if snapshot.index < self.node.raft.log.snapshot.index:
+        if snapshot.index < self.node.snapshot_index:
             return  # the leader has sent a newer one meanwhile, also while the disk was busy
-        self.node.compact(max(compact_to, self.node.raft.log.offset), snapshot)
+        self.node.compact(max(compact_to, self.node.compacted), snapshot)
         await self._on_disk(self._wal.release_to, snapshot.index)
         await self._on_disk(purge)
 

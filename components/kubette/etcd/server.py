@@ -148,7 +148,7 @@ class Server:
 
     @property
     def term(self) -> int:
-        return self.node.raft.term
+        return self.node.term
 
     @property
     def applied_index(self) -> int:
@@ -161,11 +161,11 @@ class Server:
 
     @property
     def is_learner(self) -> bool:
-        return self.node.raft.is_learner
+        return self.node.is_learner
 
     def header(self, revision: int) -> bytes:
         """The bytes of an answer's ResponseHeader."""
-        return self._header_prefix + int_field(3, revision) + int_field(4, self.node.raft.term)
+        return self._header_prefix + int_field(3, revision) + int_field(4, self.node.term)
 
     def header_now(self) -> bytes:
         return self.header(self.state.store.current)
@@ -226,8 +226,7 @@ class Server:
         """
         if len(body) > self.limits.max_request_bytes:
             raise errors.error(errors.REQUEST_TOO_LARGE)
-        raft_log = self.node.raft.log
-        if raft_log.committed > self.state.applied_index + MAX_GAP or self.raft.queued > MAX_GAP or self.raft.queued_bytes > MAX_QUEUED_BYTES:
+        if self.node.committed > self.state.applied_index + MAX_GAP or self.raft.queued > MAX_GAP or self.raft.queued_bytes > MAX_QUEUED_BYTES:
             raise errors.error(errors.TOO_MANY_REQUESTS)
         request_id = self._next_id()
         header = int_field(1, request_id)
@@ -403,7 +402,7 @@ class Server:
             self.leader_changes += 1
             self.led_since = self.clock.wall()
         if is_leader and not self.is_leader:
-            self._term_led = self.node.raft.term
+            self._term_led = self.node.term
             self.version_wake.set()
             self.state.lessor.promote(self.clock.monotonic(), self._election_s)
         elif self.is_leader and not is_leader:
@@ -474,7 +473,7 @@ class Server:
     @property
     def is_replaying(self) -> bool:
         """Whether the database is ahead of the log, as it may be after a start: the configuration and the v2 store are still those of an older index."""
-        return self.state.applied_index > max(self._passed_index, self.node.raft.log.applied)
+        return self.state.applied_index > max(self._passed_index, self.node.applied)
 
     def forget_log(self) -> None:
         """Let the log begin anew, with what is applied now (or at the end of a snapshot that is being written or installed: ask again then)."""
@@ -486,7 +485,7 @@ class Server:
         if self.departure.removed.is_set():
             return  # the entry that says so stays in the log, and Raft knows after a restart too how to vote
         self._snapshot_index = self.state.applied_index
-        image = snapshotter.capture(self.state, self.node.raft.tracker.config.conf_state())
+        image = snapshotter.capture(self.state, self.node.conf_state)
         began = self.clock.monotonic()
         running = asyncio.get_running_loop().run_in_executor(None, snapshotter.save, self._snap_directory, image, self._disk)
         running.add_done_callback(lambda done: self._snapshot_done(image.snapshot, kept_entries, began, done))
@@ -514,7 +513,7 @@ class Server:
 
     def backup(self) -> snapshotter.Image:
         """The state now, for somebody who takes the data alone."""
-        return snapshotter.capture(self.state, self.node.raft.tracker.config.conf_state())
+        return snapshotter.capture(self.state, self.node.conf_state)
 
     def received_path(self, index: int) -> Path:
         """Where the transport puts the database of a snapshot on its way."""

@@ -84,11 +84,10 @@ class VersionMonitor:
 
     def _was_newer(self, theirs: str) -> bool:
         """Whether the log may hold entries of a time when the cluster worked as a later release than `theirs`."""
-        log_now = self._server.node.raft.log
-        entries = log_now.slice(log_now.first_index, log_now.last_index + 1)
+        entries = self._server.node.entries()
         versions = [said for entry in entries if entry.type is EntryType.NORMAL and (said := v2_apply.version_set(request_of(entry.data)))]
         # What was before the first of them is known only of a log that is whole.
-        return any(version.is_before(theirs, each) for each in versions) or bool(versions and log_now.offset)
+        return any(version.is_before(theirs, each) for each in versions) or bool(versions and self._server.node.compacted)
 
 
 async def ask(member: Member, context: ssl.SSLContext | None) -> str:

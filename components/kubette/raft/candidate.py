@@ -1,19 +1,12 @@
 """Pure: what a candidate or pre-candidate does with messages (§5.2)."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from kubette.raft import leader
+from kubette.raft.member import Campaign, Member, Role
 from kubette.raft.messages import NO_NODE, Message, MessageType, ProposalDropped
 from kubette.raft.quorum import VoteResult
 
-if TYPE_CHECKING:
-    from kubette.raft.core import Raft
 
-
-def step(raft: Raft, message: Message) -> None:
-    from kubette.raft.core import Campaign, Role
-
+def step(raft: Member, message: Message) -> None:
     kind = message.type
     mine = MessageType.PRE_VOTE_RESP if raft.role is Role.PRE_CANDIDATE else MessageType.VOTE_RESP
     if kind is MessageType.PROP:
@@ -33,10 +26,7 @@ def step(raft: Raft, message: Message) -> None:
             if raft.role is Role.PRE_CANDIDATE:
                 raft.campaign(Campaign.ELECTION)
             else:
-                from kubette.raft import leader
-
-                raft.become_leader()
-                leader.broadcast_append(raft)
+                leader.take_office(raft)
         elif result is VoteResult.LOST:
             # The term of a pre-vote's refusal is not ours to take: step has taken it if it was higher.
             raft.become_follower(raft.term, NO_NODE)

@@ -1,16 +1,10 @@
 """Pure: what a follower does with messages (§5.2): it answers leaders, and passes on what only a leader can do."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from kubette.raft.member import Campaign, Member
 from kubette.raft.messages import NO_NODE, Message, MessageType, ProposalDropped, ReadState
 
-if TYPE_CHECKING:
-    from kubette.raft.core import Raft
 
-
-def step(raft: Raft, message: Message) -> None:
+def step(raft: Member, message: Message) -> None:
     kind = message.type
     if kind in (MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP):
         raft.election_elapsed = 0
@@ -30,8 +24,6 @@ def step(raft: Raft, message: Message) -> None:
             raft.send(message._replace(to=raft.lead))
     elif kind is MessageType.TIMEOUT_NOW:
         # The leader wants us to take over at once: no pre-vote, no stickiness (diss. §3.10).
-        from kubette.raft.core import Campaign
-
         raft.hup(Campaign.TRANSFER)
     elif kind is MessageType.READ_INDEX_RESP:
         raft.out.read_states.append(ReadState(message.index, message.context))

@@ -1,10 +1,8 @@
 """Pure: what a leader does: append, replicate, count, heartbeat, confirm reads, hand over."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
+from kubette.raft.member import Member
 from kubette.raft.messages import (
     NO_NODE,
     Entry,
@@ -15,16 +13,22 @@ from kubette.raft.messages import (
     ReadState,
     entry_size,
 )
-from kubette.raft.progress import State
+from kubette.raft.progress import Progress, State
 from kubette.raft.quorum import VoteResult, joint_vote_result
 from kubette.raft.read_index import MAX_PENDING
 
-if TYPE_CHECKING:
-    from kubette.raft.core import Raft
-    from kubette.raft.progress import Progress
+
+def take_office(raft: Member) -> None:
+    """The election is won."""
+    raft.become_leader()
+    # The new leader learns what is committed by committing an entry of its own term (§8).
+    accepted = append_entries(raft, (Entry(0, 0),))
+    assert accepted, "the empty entry was dropped"
+    raft.uncommitted_size = 0
+    broadcast_append(raft)
 
 
-def tick(raft: Raft) -> None:
+def tick(raft: Member) -> None:
     raft.heartbeat_elapsed += 1
     raft.election_elapsed += 1
     if raft.election_elapsed >= raft.options.election_ticks:
@@ -43,7 +47,7 @@ def tick(raft: Raft) -> None:
         _broadcast_heartbeat(raft, raft.read_only.last_context())
 
 
-def _check_quorum(raft: Raft) -> None:
+def _check_quorum(raft: Member) -> None:
     """A leader that has not heard of a majority for an election timeout steps down (diss. §6.2)."""
     own = raft.tracker.progress.get(raft.id)
     if own is not None:
@@ -57,7 +61,7 @@ def _check_quorum(raft: Raft) -> None:
             progress.recent_active = False
 
 
-def step(raft: Raft, message: Message) -> None:
+def step(raft: Member, message: Message) -> None:
     kind = message.type
     if kind is MessageType.PROP:
         _propose(raft, message)
@@ -98,7 +102,7 @@ def step(raft: Raft, message: Message) -> None:
 # Appending
 
 
-def append_entries(raft: Raft, entries: Sequence[Entry]) -> bool:
+def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
     """Give the entries their places in the log; False when too much waits to be committed."""
     size = sum(map(entry_size, entries))
     if raft.uncommitted_size and raft.uncommitted_size + size > raft.options.max_uncommitted_size:
@@ -109,7 +113,7 @@ def append_entries(raft: Raft, entries: Sequence[Entry]) -> bool:
     return True
 
 
-def _propose(raft: Raft, message: Message) -> None:
+def _propose(raft: Member, message: Message) -> None:
     if raft.id not in raft.tracker.progress:
         raise ProposalDropped("removed from the configuration")
     if raft.lead_transferee != NO_NODE:
@@ -132,14 +136,14 @@ def _propose(raft: Raft, message: Message) -> None:
     broadcast_append(raft)
 
 
-def persisted(raft: Raft) -> None:
+def persisted(raft: Member) -> None:
     """The own log is on disk up to `stable`."""
     own = raft.tracker.progress.get(raft.id)
     if own is not None and own.maybe_update(raft.log.stable) and _maybe_commit(raft):
         broadcast_append(raft)
 
 
-def _maybe_commit(raft: Raft) -> bool:
+def _maybe_commit(raft: Member) -> bool:
     if not raft.log.maybe_commit(min(raft.tracker.committed(), raft.log.last_index), raft.term):
         return False
     if raft.pending_reads and committed_in_term(raft):
@@ -149,7 +153,7 @@ def _maybe_commit(raft: Raft) -> bool:
     return True
 
 
-def committed_in_term(raft: Raft) -> bool:
+def committed_in_term(raft: Member) -> bool:
     """Whether the leader has committed an entry of its own term, and so knows what is committed (diss. §6.4)."""
     return raft.log.term(raft.log.committed) == raft.term
 
@@ -157,13 +161,13 @@ def committed_in_term(raft: Raft) -> bool:
 # Replicating
 
 
-def broadcast_append(raft: Raft) -> None:
+def broadcast_append(raft: Member) -> None:
     for node, progress in raft.tracker.progress.items():
         if node != raft.id:
             _maybe_send_append(raft, node, progress, send_if_empty=True)
 
 
-def _maybe_send_append(raft: Raft, node: int, progress: Progress, send_if_empty: bool) -> bool:
+def _maybe_send_append(raft: Member, node: int, progress: Progress, send_if_empty: bool) -> bool:
     """Send what the member lacks, if it may be sent to; answers whether anything was."""
     if progress.is_paused():
         return False
@@ -181,7 +185,7 @@ def _maybe_send_append(raft: Raft, node: int, progress: Progress, send_if_empty:
     return True
 
 
-def _maybe_send_snapshot(raft: Raft, node: int, progress: Progress) -> bool:
+def _maybe_send_snapshot(raft: Member, node: int, progress: Progress) -> bool:
     if not progress.recent_active:
         return False
     snapshot = raft.log.snapshot
@@ -192,7 +196,7 @@ def _maybe_send_snapshot(raft: Raft, node: int, progress: Progress) -> bool:
     return True
 
 
-def _append_accepted(raft: Raft, node: int, index: int, progress: Progress) -> None:
+def _append_accepted(raft: Member, node: int, index: int, progress: Progress) -> None:
     was_paused = progress.is_paused()
     if not progress.maybe_update(index) and not (progress.match == index and progress.state is State.PROBE):
         return
@@ -215,7 +219,7 @@ def _append_accepted(raft: Raft, node: int, index: int, progress: Progress) -> N
         raft.send(Message(MessageType.TIMEOUT_NOW, to=node))
 
 
-def _append_rejected(raft: Raft, message: Message, progress: Progress) -> None:
+def _append_rejected(raft: Member, message: Message, progress: Progress) -> None:
     hint = message.reject_hint
     if message.log_term > 0:
         # Skip every position of ours whose term the member cannot have.
@@ -226,7 +230,7 @@ def _append_rejected(raft: Raft, message: Message, progress: Progress) -> None:
         _maybe_send_append(raft, message.from_, progress, send_if_empty=True)
 
 
-def _broadcast_heartbeat(raft: Raft, context: bytes) -> None:
+def _broadcast_heartbeat(raft: Member, context: bytes) -> None:
     for node, progress in raft.tracker.progress.items():
         if node != raft.id:
             # Never commit beyond what the member is known to have: its log may differ there.
@@ -237,7 +241,7 @@ def _broadcast_heartbeat(raft: Raft, context: bytes) -> None:
 # Reading
 
 
-def _read_index(raft: Raft, message: Message) -> None:
+def _read_index(raft: Member, message: Message) -> None:
     if not committed_in_term(raft):
         # Until then the leader does not know the commit index: wait (diss. §6.4).
         if len(raft.pending_reads) < MAX_PENDING:
@@ -251,7 +255,7 @@ def _read_index(raft: Raft, message: Message) -> None:
         _broadcast_heartbeat(raft, message.context)
 
 
-def _read_acknowledged(raft: Raft, message: Message) -> None:
+def _read_acknowledged(raft: Member, message: Message) -> None:
     if not message.context:
         return
     acks = raft.read_only.recv_ack(message.from_, message.context)
@@ -262,7 +266,7 @@ def _read_acknowledged(raft: Raft, message: Message) -> None:
         _answer_read(raft, pending.request, pending.index)
 
 
-def _answer_read(raft: Raft, request: Message, index: int) -> None:
+def _answer_read(raft: Member, request: Message, index: int) -> None:
     if request.from_ in (NO_NODE, raft.id):
         raft.out.read_states.append(ReadState(index, request.context))
     else:
@@ -272,7 +276,7 @@ def _answer_read(raft: Raft, request: Message, index: int) -> None:
 # Handing over, and changes of the configuration
 
 
-def _transfer(raft: Raft, target: int, progress: Progress) -> None:
+def _transfer(raft: Member, target: int, progress: Progress) -> None:
     if progress.is_learner or target == raft.lead_transferee:
         return
     # Whoever is asked for now, the transfer before is over.
@@ -287,7 +291,7 @@ def _transfer(raft: Raft, target: int, progress: Progress) -> None:
         _maybe_send_append(raft, target, progress, send_if_empty=True)
 
 
-def config_changed(raft: Raft) -> None:
+def config_changed(raft: Member) -> None:
     """The configuration in force changed under this leader."""
     own = raft.tracker.progress.get(raft.id)
     if own is None or own.is_learner:
@@ -304,7 +308,7 @@ def config_changed(raft: Raft) -> None:
         raft.lead_transferee = NO_NODE
 
 
-def maybe_leave_joint(raft: Raft) -> None:
+def maybe_leave_joint(raft: Member) -> None:
     """A joint configuration that was entered with auto-leave ends as soon as it is applied."""
     if raft.tracker.config.auto_leave and raft.log.applied >= raft.pending_conf_index:
         if append_entries(raft, (Entry(0, 0, b"", EntryType.CONF_CHANGE_V2),)):

@@ -4,8 +4,9 @@ import random
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kubette.raft.core import Options, Outbox, Raft, Role
+from kubette.raft.core import Raft
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Outbox, Role
 from kubette.raft.messages import (
     LOCAL,
     NO_NODE,
@@ -54,7 +55,75 @@ class Node:
         self._under_way: Ready | None = None
         self._held: Message | None = None
 
+    # What a driver may know. `raft` itself is for those who judge it: tests and simulations.
+
+    @property
+    def options(self) -> Options:
+        return self.raft.options
+
+    @property
+    def term(self) -> int:
+        return self.raft.term
+
+    @property
+    def lead(self) -> int:
+        return self.raft.lead
+
+    @property
+    def is_leader(self) -> bool:
+        return self.raft.role is Role.LEADER
+
+    @property
+    def is_learner(self) -> bool:
+        return self.raft.is_learner
+
+    @property
+    def has_one_voter(self) -> bool:
+        return self.raft.tracker.is_singleton()
+
+    @property
+    def conf_state(self) -> ConfState:
+        return self.raft.tracker.config.conf_state()
+
+    @property
+    def committed(self) -> int:
+        return self.raft.log.committed
+
+    @property
+    def applied(self) -> int:
+        return self.raft.log.applied
+
+    @property
+    def stable(self) -> int:
+        """Up to where the log is on disk."""
+        return self.raft.log.stable
+
+    @property
+    def compacted(self) -> int:
+        """The index after which the log begins."""
+        return self.raft.log.offset
+
+    @property
+    def snapshot_index(self) -> int:
+        return self.raft.log.snapshot.index
+
+    def entries(self) -> Sequence[Entry]:
+        """All that the log still holds."""
+        return self.raft.log.slice(self.raft.log.first_index, self.raft.log.last_index + 1)
+
+    def match(self, node: int) -> int | None:
+        """How much of this leader's log that member is known to have; None for one that is no member."""
+        progress = self.raft.tracker.progress.get(node)
+        return None if progress is None else progress.match
+
     # Inputs
+
+    def advance_election(self, ticks: int) -> None:
+        """As if nobody had been heard for so long."""
+        self.raft.election_elapsed = ticks
+
+    def step_down(self) -> None:
+        self.raft.become_follower(self.raft.term, NO_NODE)
 
     def tick(self) -> None:
         self.raft.tick()

@@ -16,8 +16,8 @@ from kubette.etcd.transport import Transport
 from kubette.etcd.version_monitor import VersionMonitor
 from kubette.etcd.wal import Wal
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.raft.core import Options, Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import ConfState, HardState, Message, MessageType, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -20,8 +20,8 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
-from kubette.raft.core import Options
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, ReadState, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -19,8 +19,8 @@ from kubette.etcd.services.session import Sessions
 from kubette.etcd.wal import Wal
 from kubette.etcd_api import errors, rpc_pb2, v3election_pb2, v3lock_pb2
 from kubette.etcd_api.errors import RpcError
-from kubette.raft.core import Options
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, HardState, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -16,8 +16,8 @@ from kubette.etcd.server import MAX_GAP, MAX_QUEUED_BYTES, Limits, Server, empty
 from kubette.etcd.wal import Wal
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
-from kubette.raft.core import Options, Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options, Role
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Message, MessageType, ReadState, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -12,8 +12,8 @@ from kubette.etcd.disk import SystemDisk
 from kubette.etcd.raft_loop import RaftLoop
 from kubette.etcd.server import Limits, Server, empty_state
 from kubette.etcd.wal import Wal
-from kubette.raft.core import Options
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

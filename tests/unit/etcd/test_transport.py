@@ -19,8 +19,8 @@ from kubette.etcd.snapshot_transfer import Arrivals
 from kubette.etcd.transport import PIPELINE_PATH, Transport
 from kubette.etcd.version_monitor import VersionMonitor
 from kubette.etcd.wal import Wal
-from kubette.raft.core import Options
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, Message, MessageType, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx.clock import SYSTEM_CLOCK

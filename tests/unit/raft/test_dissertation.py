@@ -14,7 +14,7 @@ from harness.raft_member import T, finish, leader, member, sent
 from harness.raft_stage import Stage
 from kubette.raft import confchange, quorum
 from kubette.raft.confchange import ConfChangeError
-from kubette.raft.core import Role
+from kubette.raft.member import Role
 from kubette.raft.messages import NO_NODE, ConfChange, ConfChangeType, ConfState, Entry, EntryType, Message, Transition
 from kubette.raft.quorum import VoteResult
 from kubette.raft.tracker import Config

@@ -7,8 +7,8 @@ from harness.raft_stage import Stage
 from kubette.raft import confchange
 from kubette.raft import leader as leader_module
 from kubette.raft.confchange import ConfChangeError
-from kubette.raft.core import Role
 from kubette.raft.log import RaftLog
+from kubette.raft.member import Role
 from kubette.raft.messages import (
     NO_NODE,
     ConfChange,

@@ -126,10 +126,8 @@ class Cluster:
     async def _promote(self, node: int) -> None:
         members = self._server.state.membership
         _checked(lambda: members.check_promote(node))
-        progress = self._server.node.raft.tracker.progress
-        leader = progress.get(self._server.member_id)
-        learner = progress.get(node)
-        if leader is None or learner is None or learner.match < leader.match * LEARNER_READY:
+        leader, learner = self._server.node.match(self._server.member_id), self._server.node.match(node)
+        if leader is None or learner is None or learner < leader * LEARNER_READY:
             raise errors.error(errors.LEARNER_NOT_READY)
         if self._strict:
             _checked(lambda: reconfiguration.check_promote(members.voters()))

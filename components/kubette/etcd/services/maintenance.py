@@ -51,13 +51,13 @@ class Maintenance:
     def status(self, body: bytes) -> bytes:
         server = self._server
         server.check_authenticated()
-        raft, state = server.node.raft, server.state
+        node, state = server.node, server.state
         answer = pb.StatusResponse(
             version=self._version,
             dbSize=state.size,
             leader=server.lead,
-            raftIndex=raft.log.committed,
-            raftTerm=raft.term,
+            raftIndex=node.committed,
+            raftTerm=node.term,
             raftAppliedIndex=state.applied_index,
             dbSizeInUse=state.size_in_use,
             isLearner=server.is_learner,
@@ -136,7 +136,7 @@ class Maintenance:
         server = self._server
         if not server.is_leader:
             raise errors.error(errors.NOT_LEADER)
-        if target not in server.node.raft.tracker.config.voters:
+        if target not in server.node.conf_state.voters:
             raise errors.error(errors.BAD_LEADER_TRANSFEREE)
         await server.move_leader(target)
         return bytes_field(1, server.header_now())

@@ -92,7 +92,7 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
         ("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", lambda: bool(server.lead)),
         ("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", lambda: server.is_leader),
         ("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", lambda: server.is_learner),
-        ("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.", lambda: node.raft.log.committed),
+        ("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.", lambda: node.committed),
         ("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.", lambda: state.applied_index),
         ("etcd_server_proposals_pending", "The current number of pending proposals to commit.", lambda: server.pending),
         ("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", lambda: server.limits.quota_bytes),
