@@ -41,7 +41,7 @@ POINTS = {
     "snapshot send": "kubette.etcd.peer_snapshots:PeerSnapshots.send",
     "snapshot receive": "kubette.etcd.peer_snapshots:PeerSnapshots.receive",
     "snapshot install": "kubette.etcd.server:Server.install_snapshot",
-    "received load": "kubette.etcd.server:Server._load_received",
+    "received load": "kubette.etcd.snapshots:Snapshots._load_received",
     "compaction": "kubette.etcd.mvcc.store:Store.compact",
     "defragment": "kubette.etcd.services.maintenance:Maintenance.defragment",
     "lease revoke": "kubette.etcd.lessor:Lessor.revoke",

@@ -18,7 +18,8 @@ from harness.linearizability import Operation, UndecidedError
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
 from kubette.etcd import membership, raft_codec, wal
-from kubette.etcd.server import Limits, Server
+from kubette.etcd.limits import Limits
+from kubette.etcd.server import Server
 from kubette.etcd.services import watch as watch_service
 from kubette.etcd.wal import WalError
 from kubette.etcd_api import rpc_pb2 as pb

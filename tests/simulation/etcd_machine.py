@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from kubette.etcd import bootstrap, config, flag_table, housekeeping, membership, peer_errors, raft_codec, snapshotter, wal
+from kubette.etcd.limits import Limits
 from kubette.etcd.raft_loop import RaftLoop
 from kubette.etcd.rim.http1 import Request
-from kubette.etcd.server import Limits, ReplayingError, Server
+from kubette.etcd.server import Server
 from kubette.etcd.services import watch as watch_service
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.http import Questions
@@ -23,6 +24,7 @@ from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import Lease
 from kubette.etcd.services.maintenance import Maintenance
 from kubette.etcd.services.watch import Watch
+from kubette.etcd.snapshots import ReplayingError
 from kubette.etcd.version_monitor import VersionMonitor
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
@@ -198,7 +200,7 @@ class Machine:
         for name, work in (
             ("raft", raft.run()),
             ("tick", raft.tick_forever()),
-            ("leases", server.revoke_expired()),
+            ("leases", server.leases.revoke_expired()),
             ("watchers", server.feed_watchers()),
             ("progress", watch.notify_progress()),
             ("housekeeping", housekeeping.run(server, watch, options.election_s)),
@@ -330,7 +332,7 @@ class Machine:
         """The state as of now, in one piece: it arrives or it does not, and the sender hears how."""
         assert self.loop is not None
         try:
-            image = self.server.capture()
+            image = self.server.snapshots.capture()
         except ReplayingError:
             del self._snapshots_to[message.to]
             self.server.node.report_snapshot(message.to, True)
@@ -362,7 +364,7 @@ class Machine:
         self.pipes[pipe] = None
         message = raft_codec.message_from(data)
         assert message.snapshot is not None
-        path = self.server.received_path(message.snapshot.index)
+        path = self.server.snapshots.received_path(message.snapshot.index)
 
         def write() -> None:
             temporary = path.with_name(path.name + ".tmp")

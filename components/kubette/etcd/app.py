@@ -24,13 +24,15 @@ from kubette.etcd import (
     version_monitor,
     wal,
 )
+from kubette.etcd.callers import Credentials
 from kubette.etcd.config import Config, Tls
 from kubette.etcd.corruption import Checker
+from kubette.etcd.limits import REQUEST_OVERHEAD_BYTES, Limits
 from kubette.etcd.raft_loop import RaftLoop
 from kubette.etcd.rim import http1, listener
 from kubette.etcd.rim.grpc import Call, GrpcHandler
 from kubette.etcd.rim.http2 import Settings
-from kubette.etcd.server import REQUEST_OVERHEAD_BYTES, Credentials, Limits, Server
+from kubette.etcd.server import Server
 from kubette.etcd.services import metrics, network_metrics, origin, pprof
 from kubette.etcd.services.auth import Auth
 from kubette.etcd.services.cluster import Cluster
@@ -91,7 +93,7 @@ async def serve(config: Config, version: str) -> None:
     )
     server = Server(booted.member_id, booted.cluster_id, booted.state, booted.snap_directory, limits, SYSTEM_CLOCK, config.election_s)
     try:
-        server.jwt = jwt_tokens.parse(config.auth_token, SYSTEM_CLOCK)
+        server.callers.jwt = jwt_tokens.parse(config.auth_token, SYSTEM_CLOCK)
     except FlagError as error:
         raise StartupError(str(error)) from None
     async with Scope() as scope:
@@ -239,11 +241,11 @@ class _Services:
         return self._admit(call.path, token.decode("latin-1"), name)
 
     def _admit(self, path: bytes, token: str, common_name: str = "") -> "asyncio.Future[None] | None":
-        """What it answers is to be waited for (see Server.identify)."""
+        """What it answers is to be waited for (see Callers.identify)."""
         server = self._server
         if server.is_learner and not path.startswith(_BY_LEARNERS):
             raise errors.error(errors.NOT_SUPPORTED_FOR_LEARNER)
-        return server.identify(Credentials(token, common_name)) if server.state.auth.enabled else None
+        return server.callers.identify(Credentials(token, common_name)) if server.state.auth.enabled else None
 
     def _names(self) -> set[str]:
         """Of the gRPC services."""
@@ -251,7 +253,7 @@ class _Services:
 
     async def handle_client(self, request: http1.Request) -> http1.Response:
         # All requests of a connection are one task: nobody inherits who made the one before.
-        self._server.identify(Credentials())
+        self._server.callers.identify(Credentials())
         if self._pprof and (answer := await pprof.handle(request)) is not None:
             return answer
         for room in self._rooms:
@@ -281,7 +283,7 @@ def _start(
     scope.start(raft.tick_forever(), name="tick")
     scope.start(peers.keep_links_alive(), name="links")
     scope.start(peers.probe(), name="probes")
-    scope.start(server.revoke_expired(), name="leases")
+    scope.start(server.leases.revoke_expired(), name="leases")
     scope.start(server.feed_watchers(), name="watchers")
     scope.start(services.watch.notify_progress(), name="progress")
     scope.start(housekeeping.run(server, services.watch, config.election_s), name="housekeeping")

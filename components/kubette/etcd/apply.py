@@ -76,6 +76,12 @@ class State:
         return any(kind == alarm for kind, _ in self.alarms)
 
 
+def empty_state(min_ttl: int) -> State:
+    """The state before the first entry."""
+    store = Store()
+    return State(store, WatcherHub(store), Lessor(min_ttl), Membership())
+
+
 # Requests as metrics name them: the API, and `lease_grant` as LeaseGrant.
 _OPERATIONS = {name: ("v3", "".join(map(str.capitalize, name.split("_")))) for name in InternalRaftRequest.DESCRIPTOR.fields_by_name}
 _UNKNOWN = ("v3", "unknown")

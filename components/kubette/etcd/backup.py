@@ -8,10 +8,9 @@ import time
 from pathlib import Path
 
 from kubette.etcd import offline, snapshotter, v2_apply, wal
-from kubette.etcd.apply import State
+from kubette.etcd.apply import State, empty_state
 from kubette.etcd.disk import SYSTEM_DISK
 from kubette.etcd.membership import Member
-from kubette.etcd.server import empty_state
 from kubette.etcd.v2_store import Node
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, HardState

@@ -151,7 +151,7 @@ class Checker:
             return
         request = pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, memberID=member, alarm=pb.CORRUPT)
         try:
-            future = self._server.propose(ALARM, request.SerializeToString(), as_root=True)
+            future = self._server.proposals.propose(ALARM, request.SerializeToString(), as_root=True)
         except RpcError as error:
             log.error("Could not raise the CORRUPT alarm", err=error)
             return

@@ -9,8 +9,8 @@ from kubette.component_base import logs
 from kubette.etcd import membership, raft_codec, snapshotter, v2_apply, wal
 from kubette.etcd.apply import State
 from kubette.etcd.disk import Disk
+from kubette.etcd.log_requests import request_of
 from kubette.etcd.membership import Member, Membership
-from kubette.etcd.server import request_of
 from kubette.etcd.v2_store import Node
 from kubette.etcd_api import raft_pb2
 from kubette.raft.log import RaftLog

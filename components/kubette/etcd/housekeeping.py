@@ -13,9 +13,9 @@ async def run(server: Server, watch: Watch, election_s: float) -> None:
     leaderless_since: float | None = None
     while True:
         await asyncio.sleep(HOUSEKEEPING_S)
-        server.expire_requests()
+        server.proposals.expire()
         server.reads.retry(bool(server.lead))
-        server.expire_v2()
+        server.leases.expire_v2()
         watch.answer_progress()
         now = server.clock.monotonic()
         if server.lead:

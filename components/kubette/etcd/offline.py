@@ -16,8 +16,8 @@ from kubette.component_base.run import StartupError
 from kubette.etcd import bbolt, bootstrap, disk, membership, raft_codec, snapshot_files, snapshotter, v2_apply, wal
 from kubette.etcd.apply import Applier, State
 from kubette.etcd.disk import SYSTEM_DISK
+from kubette.etcd.log_requests import request_of
 from kubette.etcd.mvcc import revision
-from kubette.etcd.server import request_of
 from kubette.etcd.v2_store import V2Store
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.raft.messages import ConfState, Entry, EntryType, Snapshot

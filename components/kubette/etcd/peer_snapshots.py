@@ -94,7 +94,7 @@ class PeerSnapshots:
             # What follows it is still in the log: it serves as well as a newer one.
             return left, await self._arrived(peer, left)
         self._drop(peer.id)
-        image = self._server.capture()
+        image = self._server.snapshots.capture()
         # Where there is room for a database, which a /tmp in memory may not have.
         file = tempfile.TemporaryFile(dir=self._arrivals.directory)  # noqa: SIM115  # it outlives this attempt
         try:
@@ -181,7 +181,7 @@ class PeerSnapshots:
             peer.counts["snapshots_arriving"] -= 1
         with self._server.measures.timed("received_fsync"):
             await asyncio.get_running_loop().run_in_executor(None, make_durable, arrived)
-        arrived.replace(self._server.received_path(index))
+        arrived.replace(self._server.snapshots.received_path(index))
         took = self._server.clock.monotonic() - began
         self._server.measures.observe("received_save", took)
         self.received.observe(took, f"{sender:x}")

@@ -12,8 +12,9 @@ from collections.abc import Awaitable, Callable
 
 from kubette.component_base import logs
 from kubette.etcd import peer_http, v2_apply, version
+from kubette.etcd.log_requests import request_of
 from kubette.etcd.membership import Member
-from kubette.etcd.server import Server, request_of
+from kubette.etcd.server import Server
 from kubette.etcd_api.errors import RpcError
 from kubette.raft.messages import EntryType
 
@@ -78,7 +79,7 @@ class VersionMonitor:
             self._server.version_wake.set()
             return False
         if self._was_newer(theirs):
-            self._server.forget_log()
+            self._server.snapshots.forget_log()
             return False
         return True
 

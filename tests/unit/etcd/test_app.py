@@ -7,8 +7,11 @@ import pytest
 
 from kubette.component_base.run import StartupError
 from kubette.etcd import app, config, flag_table
+from kubette.etcd.apply import empty_state
+from kubette.etcd.callers import Credentials
+from kubette.etcd.limits import Limits
 from kubette.etcd.rim.http1 import ClientReader, Request, Response
-from kubette.etcd.server import Credentials, Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.snapshot_transfer import Arrivals
 from kubette.etcd.transport import Transport
 from kubette.etcd.version_monitor import VersionMonitor
@@ -45,8 +48,8 @@ async def test_nobody_inherits_who_made_the_request_before(tmp_path: Path) -> No
     callers = []
 
     async def handle(request: Request) -> Response:
-        callers.append(server.caller())
-        server.identify(Credentials(common_name="root"))
+        callers.append(server.callers.current())
+        server.callers.identify(Credentials(common_name="root"))
         return Response()
 
     services._rooms = [SimpleNamespace(handle=handle)]  # type: ignore[list-item]

@@ -4,10 +4,9 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import Applier, State
+from kubette.etcd.apply import Applier, State, empty_state
 from kubette.etcd.auth import NEVER_OLD
 from kubette.etcd.ranges import encode_range
-from kubette.etcd.server import empty_state
 from kubette.etcd.services import kv
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import auth_pb2, errors

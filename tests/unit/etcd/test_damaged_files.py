@@ -12,10 +12,9 @@ import pytest
 
 from kubette.component_base.run import StartupError
 from kubette.etcd import bbolt, bootstrap, config, flag_table, raft_codec, snapshotter, wal
-from kubette.etcd.apply import Applier
+from kubette.etcd.apply import Applier, empty_state
 from kubette.etcd.disk import SYSTEM_DISK
 from kubette.etcd.mvcc import revision
-from kubette.etcd.server import empty_state
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest, RequestHeader

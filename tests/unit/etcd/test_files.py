@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from kubette.etcd import bbolt, snapshotter
+from kubette.etcd.apply import empty_state
 from kubette.etcd.membership import Member
-from kubette.etcd.server import empty_state
 from kubette.raft.messages import ConfState, Snapshot
 
 

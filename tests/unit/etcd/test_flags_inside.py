@@ -8,9 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from kubette.etcd import compactor, config, flag_table
+from kubette.etcd.apply import empty_state
+from kubette.etcd.limits import Limits
 from kubette.etcd.membership import Member
 from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.snapshot_transfer import Arrivals
 from kubette.etcd.transport import Transport
 from kubette.etcd.version_monitor import VersionMonitor
@@ -41,7 +43,9 @@ async def test_compaction_by_revision_keeps_so_many(monkeypatch: pytest.MonkeyPa
         compacted.set_result(pb.CompactionRequest.FromString(body).revision)
         return asyncio.get_running_loop().create_future()
 
-    server = SimpleNamespace(is_leader=True, state=SimpleNamespace(store=SimpleNamespace(current=1500, compacted=-1)), propose=propose)
+    server = SimpleNamespace(
+        is_leader=True, state=SimpleNamespace(store=SimpleNamespace(current=1500, compacted=-1)), proposals=SimpleNamespace(propose=propose)
+    )
     said = checked("--auto-compaction-mode=revision", "--auto-compaction-retention=1000")
     running = asyncio.create_task(compactor.run(server, said))  # type: ignore[arg-type]
     assert await compacted == 500

@@ -9,12 +9,15 @@ from pathlib import Path
 import pytest
 
 from kubette.etcd import snapshotter, v2_apply
-from kubette.etcd.apply import MIN_DB_BYTES
+from kubette.etcd.apply import MIN_DB_BYTES, empty_state
 from kubette.etcd.auth import NEVER_OLD
+from kubette.etcd.callers import Credentials
+from kubette.etcd.limits import Limits
 from kubette.etcd.membership import Member
 from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Credentials, Limits, ReplayingError, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.services.lease import Lease
+from kubette.etcd.snapshots import ReplayingError
 from kubette.etcd.wal import Wal
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
@@ -53,11 +56,11 @@ async def server(tmp_path: Path) -> AsyncIterator[Server]:
 
 def received(server: Server, prepare: Callable[[Server], None] = lambda theirs: None) -> Snapshot:
     """A snapshot of the leader's, whose database has arrived."""
-    theirs = Server(2, 1, empty_state(min_ttl=1), server.received_path(1).parent, Limits(), SYSTEM_CLOCK, 1.0)
+    theirs = Server(2, 1, empty_state(min_ttl=1), server.snapshots.received_path(1).parent, Limits(), SYSTEM_CLOCK, 1.0)
     prepare(theirs)
     theirs.state.applied_index, theirs.state.applied_term = THEIRS_AT, 1
     image = snapshotter.capture(theirs.state, VOTERS)
-    snapshotter.write_database(server.received_path(THEIRS_AT), image)
+    snapshotter.write_database(server.snapshots.received_path(THEIRS_AT), image)
     return image.snapshot
 
 
@@ -108,12 +111,12 @@ async def test_no_snapshot_is_begun_while_one_is_installed(server: Server) -> No
     server.apply(server.node.raft.log.slice(1, 6))
     installing = asyncio.ensure_future(server.install_snapshot(received(server)))
     await asyncio.sleep(0)
-    server.forget_log()
-    assert server._snapshot_running is None
+    server.snapshots.forget_log()
+    assert server.snapshots._running is None
     await installing
-    server.forget_log()
-    assert server._snapshot_running is not None
-    await server._snapshot_running
+    server.snapshots.forget_log()
+    assert server.snapshots._running is not None
+    await server.snapshots._running
 
 
 async def test_a_member_passes_nothing_on_until_its_log_is_where_its_database_is(server: Server) -> None:
@@ -123,13 +126,13 @@ async def test_a_member_passes_nothing_on_until_its_log_is_where_its_database_is
     for done in ((), entries[:2]):
         if done:
             server.apply(done)
-        server.forget_log()
-        assert server._snapshot_running is None
+        server.snapshots.forget_log()
+        assert server.snapshots._running is None
         with pytest.raises(ReplayingError):
-            server.capture()
-        assert server.backup().snapshot.index == 4, "who wants the data alone gets it"
+            server.snapshots.capture()
+        assert server.snapshots.backup().snapshot.index == 4, "who wants the data alone gets it"
     server.apply(entries[2:4])
-    assert server.capture().snapshot.index == 4
+    assert server.snapshots.capture().snapshot.index == 4
 
 
 async def test_a_call_waits_for_the_entry_that_made_its_token(server: Server) -> None:
@@ -146,29 +149,29 @@ async def test_a_call_waits_for_the_entry_that_made_its_token(server: Server) ->
 
     credentials = Credentials("Bearer new.9")
     for applied in (3, 4):
-        waits = server.identify(credentials)
+        waits = server.callers.identify(credentials)
         assert waits is not None
         await read(applied)
         assert waits.done()
-        assert server.identify(credentials) is None, "whoever is up to date and does not know it never will"
-        assert server.identify(Credentials("old.2")) is None
+        assert server.callers.identify(credentials) is None, "whoever is up to date and does not know it never will"
+        assert server.callers.identify(Credentials("old.2")) is None
         credentials = Credentials("new.3")  # the entry behind that one is meant by members of etcd 3.5
 
 
 async def test_without_credentials_a_call_is_nobodys(server: Server) -> None:
     logged_in(server, "ann")
-    server.identify(Credentials("ann.1"))
-    server.check_authenticated()
-    server.identify(Credentials())
-    assert server.caller() is None
+    server.callers.identify(Credentials("ann.1"))
+    server.callers.check_authenticated()
+    server.callers.identify(Credentials())
+    assert server.callers.current() is None
     with pytest.raises(RpcError, match="user name is empty"):
-        server.check_authenticated()
+        server.callers.check_authenticated()
 
 
 async def test_what_a_member_asks_for_itself_is_of_no_auth_revision_that_gets_old(server: Server) -> None:
     """Users may change on its way through the log, and releases differ in whether it is refused then."""
     server.state.auth.enabled = True
-    server.propose(9, b"", as_root=True)
+    server.proposals.propose(9, b"", as_root=True)
     header = InternalRaftRequest.FromString(server.raft._proposals[0][1]).header
     assert (header.username, header.auth_revision) == ("root", NEVER_OLD)
 

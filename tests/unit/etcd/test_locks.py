@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 
+from kubette.etcd.apply import empty_state
+from kubette.etcd.limits import Limits
 from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.services.election import Election
 from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import GRANT, Lease
@@ -41,7 +43,7 @@ class Member:
         self.kv, lease = KV(server), Lease(server, self._forward)
         sessions = Sessions(server, self.kv, lease)
         self.lock, self.election = Lock(sessions), Election(server, sessions)
-        for part in (self.loop.run(), server.revoke_expired(), server.feed_watchers()):
+        for part in (self.loop.run(), server.leases.revoke_expired(), server.feed_watchers()):
             scope.start(part)
         self.loop.begin(0)
 
@@ -50,7 +52,7 @@ class Member:
         raise AssertionError("this member leads")
 
     async def grant(self, lease: int, ttl: int) -> None:
-        await self.server.propose(GRANT, rpc_pb2.LeaseGrantRequest(ID=lease, TTL=ttl).SerializeToString())
+        await self.server.proposals.propose(GRANT, rpc_pb2.LeaseGrantRequest(ID=lease, TTL=ttl).SerializeToString())
 
     async def take(self, lease: int) -> v3lock_pb2.LockResponse:
         return v3lock_pb2.LockResponse.FromString(await self.lock.lock(v3lock_pb2.LockRequest(name=b"n", lease=lease).SerializeToString()))
@@ -100,7 +102,7 @@ async def test_who_asks_again_for_a_lock_does_not_lose_it(member: Member, monkey
         await member.take(HOLDER)
         with pytest.raises(RpcError, match="previous leader failure"):
             await member.take(WAITER)
-    await member.server.propose(9, rpc_pb2.LeaseRevokeRequest(ID=HOLDER).SerializeToString())
+    await member.server.proposals.propose(9, rpc_pb2.LeaseRevokeRequest(ID=HOLDER).SerializeToString())
     assert (await waiting).key == b"n/%x" % WAITER
 
 

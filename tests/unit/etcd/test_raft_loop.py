@@ -10,9 +10,12 @@ from pathlib import Path
 import pytest
 
 from kubette.etcd import linearizable_reads
+from kubette.etcd.apply import empty_state
 from kubette.etcd.disk import SystemDisk
+from kubette.etcd.limits import Limits
+from kubette.etcd.proposals import MAX_GAP, MAX_QUEUED_BYTES
 from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import MAX_GAP, MAX_QUEUED_BYTES, Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.wal import Wal
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
@@ -95,7 +98,7 @@ async def test_a_deposed_leader_revokes_no_lease_by_way_of_its_successor(tmp_pat
     await loop._carry_out()
     assert server.is_leader
     state.lessor.grant(7, 5, now - 60)
-    revoking = asyncio.create_task(server.revoke_expired())
+    revoking = asyncio.create_task(server.leases.revoke_expired())
     await asyncio.sleep(0)
     assert loop.queued == 1
     # Before the loop comes to it, another one leads.
@@ -107,7 +110,7 @@ async def test_a_deposed_leader_revokes_no_lease_by_way_of_its_successor(tmp_pat
     assert proposed == []
     # What a client has asked for is passed on.
     loop._held = False
-    server.propose(9, b"\x08\x07")
+    server.proposals.propose(9, b"\x08\x07")
     loop._propose_batch()
     (forwarded,) = [InternalRaftRequest.FromString(message.entries[0].data) for message in sent if message.type is MessageType.PROP]
     assert forwarded.lease_revoke.ID == 7
@@ -244,13 +247,13 @@ async def test_requests_that_have_timed_out_wait_for_no_leader(tmp_path: Path) -
     node = Node(Options(1), RaftLog(), HardState(1, 0, 0), ConfState(voters=(1, LEADER)), random.Random(1))
     loop = RaftLoop(node, Wal.create(tmp_path / "wal", b""), server, lambda messages: (), 0.1)
     server.attach(loop)
-    late = server.propose(4, b"")
-    server.expire_requests()
+    late = server.proposals.propose(4, b"")
+    server.proposals.expire()
     assert late.exception() is not None
-    server.propose(4, b"")
+    server.proposals.propose(4, b"")
     loop._propose_batch()
     assert loop.queued == 1
-    server.expire_requests()
+    server.proposals.expire()
     loop._propose_batch()
     assert (loop.queued, loop.queued_bytes) == (0, 0)
     loop.close()
@@ -266,7 +269,7 @@ async def test_requests_that_wait_for_a_leader_are_bounded_by_their_bytes(tmp_pa
 
     def fill() -> None:
         while loop.queued_bytes <= 2 * MAX_QUEUED_BYTES:
-            server.propose(4, body)
+            server.proposals.propose(4, body)
 
     with pytest.raises(RpcError, match="too many requests"):
         fill()
@@ -276,7 +279,7 @@ async def test_requests_that_wait_for_a_leader_are_bounded_by_their_bytes(tmp_pa
     while loop.queued:
         loop._propose_batch()
     assert loop.queued_bytes == 0
-    server.propose(4, body)
+    server.proposals.propose(4, body)
     loop.close()
 
 
@@ -287,17 +290,17 @@ async def test_requests_are_refused_while_too_many_wait_to_be_applied(tmp_path: 
     loop = RaftLoop(node, Wal.create(tmp_path / "wal", b""), server, lambda messages: (), 0.1)
     server.attach(loop)
     for _ in range(MAX_GAP + 1):
-        server.propose(4, b"")
+        server.proposals.propose(4, b"")
     with pytest.raises(RpcError, match="etcdserver: too many requests") as caught:
-        server.propose(4, b"")
+        server.proposals.propose(4, b"")
     assert caught.value.code is Code.RESOURCE_EXHAUSTED
     loop._proposals.clear()
-    server.propose(4, b"")
+    server.proposals.propose(4, b"")
     node.raft.log.committed = MAX_GAP + 1
     with pytest.raises(RpcError, match="etcdserver: too many requests"):
-        server.propose(4, b"")
+        server.proposals.propose(4, b"")
     server.state.applied_index = 1
-    server.propose(4, b"")
+    server.proposals.propose(4, b"")
     loop.close()
 
 

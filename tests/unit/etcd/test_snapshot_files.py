@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from kubette.etcd import bbolt, snapshot_files, snapshotter
-from kubette.etcd.server import empty_state
+from kubette.etcd.apply import empty_state
 from kubette.raft.messages import ConfState
 from kubette.stdx import files
 

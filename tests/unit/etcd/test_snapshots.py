@@ -8,9 +8,11 @@ from pathlib import Path
 from typing import BinaryIO
 
 from kubette.etcd import snapshotter
+from kubette.etcd.apply import empty_state
 from kubette.etcd.disk import SystemDisk
+from kubette.etcd.limits import Limits
 from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.wal import Wal
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
@@ -47,13 +49,13 @@ async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our
     theirs = empty_state(min_ttl=1)
     theirs.applied_index, theirs.applied_term = 9, 1
     image = snapshotter.capture(theirs, VOTERS)
-    snapshotter.write_database(server.received_path(9), image)
+    snapshotter.write_database(server.snapshots.received_path(9), image)
     log.restore(image.snapshot)
     installing = asyncio.create_task(server.install_snapshot(image.snapshot))
     await asyncio.sleep(0)
     disk.go.set()
     await installing
-    own = server._snapshot_running
+    own = server.snapshots._running
     assert own is not None
     await own
     found = empty_state(min_ttl=1)

@@ -10,11 +10,13 @@ from pathlib import Path
 import pytest
 
 from kubette.etcd import departure, peer_http, peer_snapshots, raft_codec
+from kubette.etcd.apply import empty_state
+from kubette.etcd.limits import Limits
 from kubette.etcd.membership import Member
 from kubette.etcd.raft_loop import RaftLoop
 from kubette.etcd.rim import tcp
 from kubette.etcd.rim.http1 import ClientReader, Request
-from kubette.etcd.server import Limits, Server, empty_state
+from kubette.etcd.server import Server
 from kubette.etcd.snapshot_transfer import Arrivals
 from kubette.etcd.transport import PIPELINE_PATH, Transport
 from kubette.etcd.version_monitor import VersionMonitor
@@ -208,7 +210,7 @@ async def test_nonsense_after_a_snapshot_is_a_failure_to_send_it(server: Server,
 async def test_a_snapshot_that_the_log_still_wants_is_kept(server: Server, peers: Transport, tmp_path: Path) -> None:
     """After a crash between taking over a database and noting that in the log."""
     server.state.applied_index = 50
-    arrived = server.received_path(50)
+    arrived = server.snapshots.received_path(50)
     arrived.touch()
     peers.snapshots.tidy()
     assert arrived.exists()
@@ -221,7 +223,7 @@ async def test_a_snapshot_may_bring_much_of_the_v2_store(server: Server, peers: 
     reader = ClientReader()
     reader.feed_data(len(message).to_bytes(8) + message + b"database")
     response = await peers.handle(request(peer_snapshots.PATH, reader=reader, length=8 + len(message) + 8))
-    assert (response.status, server.received_path(5).read_bytes()) == (204, b"database")
+    assert (response.status, server.snapshots.received_path(5).read_bytes()) == (204, b"database")
 
 
 async def test_a_database_on_its_way_lies_beside_the_others(server: Server, peers: Transport, other: Other, tmp_path: Path) -> None:

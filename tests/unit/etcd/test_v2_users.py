@@ -6,8 +6,7 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import Applier
-from kubette.etcd.server import empty_state
+from kubette.etcd.apply import Applier, empty_state
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.v2_auth import V2AuthError
 

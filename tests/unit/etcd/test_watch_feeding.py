@@ -7,10 +7,11 @@ from typing import Any
 
 import pytest
 
+from kubette.etcd.apply import empty_state
+from kubette.etcd.limits import Limits
 from kubette.etcd.mvcc import watchers
 from kubette.etcd.mvcc.store import Change, Store
 from kubette.etcd.mvcc.watchers import Watcher, WatcherHub
-from kubette.etcd.server import Limits, empty_state
 from kubette.etcd.services.watch import QUEUE_BYTES, Watch
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.stdx.tasks import Scope
@@ -112,7 +113,11 @@ async def test_nothing_is_looked_up_for_a_client_that_does_not_read() -> None:
     state = empty_state(1)
     state.store = state.hub.store = store = CountingStore()
     server: Any = SimpleNamespace(
-        state=state, limits=Limits(), sync_watchers=asyncio.Event(), header=lambda revision: b"", check_readable=lambda *_: None
+        state=state,
+        limits=Limits(),
+        sync_watchers=asyncio.Event(),
+        header=lambda revision: b"",
+        callers=SimpleNamespace(check_readable=lambda *_: None),
     )
     client = Client()
     async with Scope() as scope:

@@ -56,12 +56,12 @@ class Auth:
 
     def _plain(self, name: str, number: int) -> "Callable[[bytes], asyncio.Future[bytes]]":
         kind = getattr(pb, f"{name}Request" if name.startswith("Auth") else f"Auth{name}Request")
-        return lambda body: self._server.propose_message(number, kind, body)
+        return lambda body: self._server.proposals.propose_message(number, kind, body)
 
     async def status(self, body: bytes) -> bytes:
         """Read here: upstream asks by way of the log, where a member of 3.4 would end at a request that it does not know."""
         request = pb.AuthStatusRequest.FromString(body)
-        self._server.check_admin()
+        self._server.callers.check_admin()
         await self._server.linearizable()
         return bytes_field(1, self._server.header_now()) + self._server.state.auth.apply("auth_status", request)
 
@@ -69,12 +69,12 @@ class Auth:
         request = pb.AuthUserAddRequest.FromString(body)
         if not request.options.no_password:
             await self._hash(request)
-        return await self._server.propose(USER_ADD, request.SerializeToString())
+        return await self._server.proposals.propose(USER_ADD, request.SerializeToString())
 
     async def user_change_password(self, body: bytes) -> bytes:
         request = pb.AuthUserChangePasswordRequest.FromString(body)
         await self._hash(request)
-        return await self._server.propose(USER_CHANGE_PASSWORD, request.SerializeToString())
+        return await self._server.proposals.propose(USER_CHANGE_PASSWORD, request.SerializeToString())
 
     async def _hash(self, request: Any) -> None:
         """Here, once: neither the log nor another member shall see the password, and all shall hold the same hash."""
@@ -92,12 +92,12 @@ class Auth:
             hashed, revision = auth.password(request.name), auth.revision
             if not await asyncio.to_thread(passwords.matches, request.password, hashed):
                 raise errors.error(errors.AUTH_FAILED)
-            if self._server.jwt is not None:
-                token = self._server.jwt.sign(Caller(request.name, revision))
+            if self._server.callers.jwt is not None:
+                token = self._server.callers.jwt.sign(Caller(request.name, revision))
                 return bytes_field(1, self._server.header_now()) + bytes_field(2, token.encode())
             prefix = "".join(secrets.choice(_PREFIX_LETTERS) for _ in range(_PREFIX_LENGTH))
             made = InternalAuthenticateRequest(name=request.name, simple_token=prefix)
-            answer = await self._server.propose(AUTHENTICATE, made.SerializeToString())
+            answer = await self._server.proposals.propose(AUTHENTICATE, made.SerializeToString())
             if self._server.state.auth.revision == revision:
                 return answer
             # The password may have been another one by the time the token was made.

@@ -11,7 +11,7 @@ from kubette.etcd.server import Server
 from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors, raft_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.raft.messages import ConfChange, ConfChangeType
+from kubette.raft.messages import ConfChangeType
 
 LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPercentThreshold)
 
@@ -54,11 +54,11 @@ class Cluster:
     async def list(self, body: bytes) -> bytes:
         if pb.MemberListRequest.FromString(body).linearizable:
             await self._server.linearizable()
-        self._server.check_authenticated()
+        self._server.callers.check_authenticated()
         return self._with_members()
 
     async def add(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         request = pb.MemberAddRequest.FromString(body)
         urls = _checked_urls(request.peerURLs)
         now = int(self._server.clock.wall())
@@ -73,7 +73,7 @@ class Cluster:
         return bytes_field(1, self._server.header_now()) + answer.SerializeToString()
 
     async def remove(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         node = pb.MemberRemoveRequest.FromString(body).ID
         members = self._server.state.membership
         known = members.members.get(node)
@@ -85,7 +85,7 @@ class Cluster:
         return self._with_members()
 
     async def update(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         request = pb.MemberUpdateRequest.FromString(body)
         _checked(lambda: self._server.state.membership.check_update(request.ID, ()))
         urls = _checked_urls(request.peerURLs)
@@ -95,7 +95,7 @@ class Cluster:
         return self._with_members()
 
     async def promote(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         node = pb.MemberPromoteRequest.FromString(body).ID
         if not self._server.is_leader:
             if not self._server.lead:
@@ -134,11 +134,11 @@ class Cluster:
         await self._change(ConfChangeType.ADD_NODE, node, membership.promotion_context(members.members[node]))
 
     async def _change(self, kind: ConfChangeType, node: int, context: bytes) -> None:
-        change_id = self._server.new_change_id()
+        change_id = self._server.proposals.next_id()
         message = raft_pb2.ConfChange(id=change_id, type=int(kind), node_id=node)  # type: ignore[arg-type]
         if context:
             message.context = context
-        await self._server.propose_conf_change(ConfChange(((kind, node),)), message.SerializeToString(), change_id)
+        await self._server.proposals.propose_conf_change(message.SerializeToString(), change_id)
 
 
 def _message(member: Member) -> pb.Member:

@@ -37,14 +37,14 @@ class KV:
             self._refuse_learner()
         _check_range(request)
         if request.serializable:
-            self._server.check_readable(request.key, request.range_end)
+            self._server.callers.check_readable(request.key, request.range_end)
             return self._read(request, self._server.clock.monotonic())
         return self._linearizable_range(request)
 
     async def _linearizable_range(self, request: pb.RangeRequest) -> bytes:
         asked = self._server.clock.monotonic()
         await self._server.linearizable()
-        self._server.check_readable(request.key, request.range_end)
+        self._server.callers.check_readable(request.key, request.range_end)
         return self._read(request, asked)
 
     def _read(self, request: pb.RangeRequest, asked: float) -> bytes:
@@ -70,15 +70,15 @@ class KV:
         self._refuse_learner()
         request = pb.PutRequest.FromString(body)
         _check_put(request)
-        self._server.check_quota()
-        return self._server.propose(PUT, body)
+        self._server.proposals.check_quota()
+        return self._server.proposals.propose(PUT, body)
 
     def delete_range(self, body: bytes) -> "asyncio.Future[bytes]":
         self._refuse_learner()
         request = pb.DeleteRangeRequest.FromString(body)
         if not request.key:
             raise errors.error(errors.EMPTY_KEY)
-        return self._server.propose(DELETE_RANGE, body)
+        return self._server.proposals.propose(DELETE_RANGE, body)
 
     def txn(self, body: bytes) -> "asyncio.Future[bytes] | Coroutine[Any, Any, bytes]":
         self._refuse_learner()
@@ -91,20 +91,20 @@ class KV:
             # A transaction that changes nothing needs no place in the log.
             return self._read_txn(request, all(each.request_range.serializable for each in operations) and bool(operations))
         if any(each.WhichOneof("request") == "request_put" for each in operations):
-            self._server.check_quota()
-        return self._server.propose(TXN, body)
+            self._server.proposals.check_quota()
+        return self._server.proposals.propose(TXN, body)
 
     async def _read_txn(self, request: pb.TxnRequest, serializable: bool) -> bytes:
         if not serializable:
             await self._server.linearizable()
         if self._server.state.auth.enabled:
-            auth.check_txn(self._server.state.auth, self._server.caller(), request, self._server.applier.keys_of_lease)
+            auth.check_txn(self._server.state.auth, self._server.callers.current(), request, self._server.applier.keys_of_lease)
         return self._server.applier.read_txn(request)
 
     def compact(self, body: bytes) -> "asyncio.Future[bytes]":
         self._refuse_learner()
-        self._server.check_admin()
-        return self._server.propose_message(COMPACTION, pb.CompactionRequest, body)
+        self._server.callers.check_admin()
+        return self._server.proposals.propose_message(COMPACTION, pb.CompactionRequest, body)
 
 
 def _check_range(request: pb.RangeRequest) -> None:

@@ -35,19 +35,19 @@ class Lease:
         }
 
     def grant(self, body: bytes) -> "asyncio.Future[bytes]":
-        self._server.check_authenticated()
+        self._server.callers.check_authenticated()
         request = pb.LeaseGrantRequest.FromString(body)
         if request.TTL > MAX_TTL_S:
             raise errors.error(errors.LEASE_TTL_TOO_LARGE)
-        self._server.check_quota()
+        self._server.proposals.check_quota()
         while not request.ID:
             # Chosen here, once: every member must apply the same id.
-            request.ID = self._server.new_change_id() & 0x7FFFFFFFFFFFFFFF
-        return self._server.propose(GRANT, request.SerializeToString())
+            request.ID = self._server.proposals.next_id() & 0x7FFFFFFFFFFFFFFF
+        return self._server.proposals.propose(GRANT, request.SerializeToString())
 
     def revoke(self, body: bytes) -> "asyncio.Future[bytes]":
-        self._server.check_authenticated()
-        return self._server.propose_message(REVOKE, pb.LeaseRevokeRequest, body)
+        self._server.callers.check_authenticated()
+        return self._server.proposals.propose_message(REVOKE, pb.LeaseRevokeRequest, body)
 
     async def keep_alive(self, call: MessageStream) -> None:
         while (body := await call.receive()) is not None:
@@ -61,8 +61,8 @@ class Lease:
     async def _check_renewal(self, request: pb.LeaseKeepAliveRequest) -> None:
         """Raises RpcError unless the caller may write all keys that hang on the lease: who may not end it, may not keep it either."""
         await self._server.linearizable()
-        self._server.check_authenticated()
-        auth.check_request(self._server.state.auth, self._server.caller(), "lease_revoke", request, self._server.applier.keys_of_lease)
+        self._server.callers.check_authenticated()
+        auth.check_request(self._server.state.auth, self._server.callers.current(), "lease_revoke", request, self._server.applier.keys_of_lease)
 
     async def renew(self, lease_id: int) -> int:
         """The new TTL; 0 when the lease is gone."""
@@ -97,12 +97,12 @@ class Lease:
                 # Its time is over, and its end on the way through the log. Until then its keys are there, and another leader would let it live on.
                 await asyncio.sleep(END_LOOK_S)
             else:
-                server.leases_renewed += 1
+                server.leases.renewed += 1
                 return ttl
         raise errors.error(errors.NOT_LEADER)
 
     async def time_to_live(self, body: bytes) -> bytes:
-        self._server.check_authenticated()
+        self._server.callers.check_authenticated()
         request = pb.LeaseTimeToLiveRequest.FromString(body)
         if request.keys and self._server.state.auth.enabled:
             await self._server.linearizable()
@@ -136,11 +136,11 @@ class Lease:
     def _check_keys(self, lease_id: int) -> None:
         """Raises RpcError unless the caller may read every key that hangs on the lease."""
         for key in self._server.applier.keys_of_lease(lease_id):
-            self._server.check_readable(key)
+            self._server.callers.check_readable(key)
 
     async def leases(self, body: bytes) -> bytes:
         await self._server.linearizable()
-        self._server.check_authenticated()
+        self._server.callers.check_authenticated()
         if self._server.state.auth.enabled:
             for lease_id in self._server.state.lessor.leases:
                 self._check_keys(lease_id)

@@ -43,14 +43,14 @@ class Maintenance:
 
     def alarm(self, body: bytes) -> "asyncio.Future[bytes]":
         if pb.AlarmRequest.FromString(body).action == pb.AlarmRequest.GET:
-            self._server.check_authenticated()
+            self._server.callers.check_authenticated()
         else:
-            self._server.check_admin()
-        return self._server.propose_message(ALARM, pb.AlarmRequest, body)
+            self._server.callers.check_admin()
+        return self._server.proposals.propose_message(ALARM, pb.AlarmRequest, body)
 
     def status(self, body: bytes) -> bytes:
         server = self._server
-        server.check_authenticated()
+        server.callers.check_authenticated()
         node, state = server.node, server.state
         answer = pb.StatusResponse(
             version=self._version,
@@ -72,7 +72,7 @@ class Maintenance:
         return bytes_field(1, server.header_now()) + answer.SerializeToString()
 
     def defragment(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         # The store lives in memory and its file is always written without holes: what is left is the high-water mark.
         state = self._server.state
         with self._server.measures.timed("defragment"):
@@ -81,10 +81,10 @@ class Maintenance:
 
     def hash(self, body: bytes) -> bytes:
         """Of the whole database, member-specific buckets left out (upstream's definition leaves out `meta`'s position)."""
-        self._server.check_admin()
+        self._server.callers.check_admin()
         crc = 0
         with self._server.measures.timed("hash"):
-            for name, items in sorted(self._server.backup().buckets().items()):
+            for name, items in sorted(self._server.snapshots.backup().buckets().items()):
                 if name == b"meta":
                     continue
                 crc = google_crc32c.extend(crc, name)
@@ -93,7 +93,7 @@ class Maintenance:
         return bytes_field(1, self._server.header_now()) + int_field(2, crc)
 
     async def hash_kv(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         at = pb.HashKVRequest.FromString(body).revision
         store = self._server.state.store
         try:
@@ -109,10 +109,10 @@ class Maintenance:
     async def snapshot(self, call: MessageStream) -> None:
         """The database as a bbolt file, then its SHA-256 as the last 32 bytes."""
         await call.receive()
-        self._server.check_admin()
+        self._server.callers.check_admin()
         loop = asyncio.get_running_loop()
         with self._server.measures.timed("backup"), tempfile.TemporaryFile() as file:
-            image = self._server.backup()
+            image = self._server.snapshots.backup()
             size = await loop.run_in_executor(None, snapshotter.stream_database, file, image)
             file.seek(0)
             await self._stream(call, file, size)
@@ -131,7 +131,7 @@ class Maintenance:
         await call.wait_drained()
 
     async def move_leader(self, body: bytes) -> bytes:
-        self._server.check_admin()
+        self._server.callers.check_admin()
         target = pb.MoveLeaderRequest.FromString(body).targetID
         server = self._server
         if not server.is_leader:
@@ -143,7 +143,7 @@ class Maintenance:
 
     async def downgrade(self, body: bytes) -> bytes:
         """Says whether a target would do; going there is refused: our files have one version."""
-        self._server.check_admin()
+        self._server.callers.check_admin()
         request = pb.DowngradeRequest.FromString(body)
         if request.action == pb.DowngradeRequest.CANCEL:
             raise errors.error(errors.NO_INFLIGHT_DOWNGRADE)

@@ -94,16 +94,20 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
         ("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", lambda: server.is_learner),
         ("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.", lambda: node.committed),
         ("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.", lambda: state.applied_index),
-        ("etcd_server_proposals_pending", "The current number of pending proposals to commit.", lambda: server.pending),
+        ("etcd_server_proposals_pending", "The current number of pending proposals to commit.", lambda: server.proposals.pending),
         ("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", lambda: server.limits.quota_bytes),
-        ("etcd_server_snapshot_apply_in_progress_total", "1 if the server is applying the incoming snapshot. 0 if none.", lambda: server.installing),
+        (
+            "etcd_server_snapshot_apply_in_progress_total",
+            "1 if the server is applying the incoming snapshot. 0 if none.",
+            lambda: server.snapshots.installing,
+        ),
         ("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.", lambda: server.raft.written_bytes),
         ("etcd_debugging_auth_revision", "The current revision of auth store.", lambda: state.auth.revision),
     )
     _functions(registry, gauges, "gauge")
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
         ("etcd_server_leader_changes_seen_total", "The number of leader changes seen.", lambda: server.leader_changes),
-        ("etcd_server_proposals_failed_total", "The total number of failed proposals seen.", lambda: server.proposals_failed),
+        ("etcd_server_proposals_failed_total", "The total number of failed proposals seen.", lambda: server.proposals.failed),
         ("etcd_server_read_indexes_failed_total", "The total number of failed read indexes seen.", lambda: server.reads.failed),
         (
             "etcd_server_slow_read_indexes_total",
@@ -121,7 +125,7 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
             "The total number of successful learner promotions while this member is leader.",
             lambda: server.measures.counts["learner_promotions"],
         ),
-        ("etcd_debugging_server_lease_expired_total", "The total number of expired leases.", lambda: server.leases_expired),
+        ("etcd_debugging_server_lease_expired_total", "The total number of expired leases.", lambda: server.leases.expired),
     )
     _functions(registry, counters, "counter")
 
@@ -164,7 +168,7 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
         ("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.", lambda: watches()["events"]),
         ("etcd_debugging_lease_granted_total", "The total number of granted leases.", lambda: counts["granted"]),
         ("etcd_debugging_lease_revoked_total", "The total number of revoked leases.", lambda: counts["revoked"]),
-        ("etcd_debugging_lease_renewed_total", "The number of renewed leases seen by the leader.", lambda: server.leases_renewed),
+        ("etcd_debugging_lease_renewed_total", "The number of renewed leases seen by the leader.", lambda: server.leases.renewed),
     )
     _functions(registry, counters, "counter")
 

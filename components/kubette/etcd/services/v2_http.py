@@ -18,7 +18,7 @@ async def ask(server: Server, message: V2Request) -> dict[str, Any]:
     if message.Method in ("GET", "HEAD"):
         return json.loads(server.applier.read_v2(message.Path, message.Recursive, message.Sorted))  # type: ignore[no-any-return]
     try:
-        return json.loads(await server.propose(2, message.SerializeToString()))  # type: ignore[no-any-return]
+        return json.loads(await server.proposals.propose(2, message.SerializeToString()))  # type: ignore[no-any-return]
     except V2Error:
         raise
     except RpcError as error:

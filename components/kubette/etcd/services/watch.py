@@ -7,11 +7,12 @@ history when it reads again (see mvcc/watchers.py).
 import asyncio
 from collections.abc import Sequence
 
+from kubette.etcd.limits import REQUEST_OVERHEAD_BYTES
 from kubette.etcd.mvcc import revision
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
 from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.server import REQUEST_OVERHEAD_BYTES, Server
+from kubette.etcd.server import Server
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
@@ -142,7 +143,7 @@ class _Stream:
         if request.start_revision < 0:
             return errors.COMPACTED[1]
         try:
-            self._server.check_readable(request.key or b"\0", request.range_end)
+            self._server.callers.check_readable(request.key or b"\0", request.range_end)
         except errors.RpcError as error:
             return f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.message}"  # Go's words for it
         if request.range_end and request.range_end != b"\0" and (request.key or b"\0") >= request.range_end:

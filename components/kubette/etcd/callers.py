@@ -1,0 +1,75 @@
+"""Who makes the call under way, and whether they may: tokens and certificates against the replicated users and roles."""
+
+import asyncio
+from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+from kubette.etcd.apply import State
+from kubette.etcd.auth import READ, Caller
+from kubette.etcd.jwt_tokens import JwtTokens
+from kubette.etcd_api import errors
+from kubette.stdx.clock import Clock
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """What a call came with."""
+
+    token: str = ""
+    common_name: str = ""  # of the client's certificate, where those are asked for
+
+
+class Callers:
+    """`linearizable` is done when this member has applied all that was acknowledged before."""
+
+    def __init__(self, state: State, clock: Clock, linearizable: Callable[[], "asyncio.Future[None]"]) -> None:
+        self._state, self._clock, self._linearizable = state, clock, linearizable
+        self.jwt: JwtTokens | None = None
+        self._credentials: ContextVar[Credentials | None] = ContextVar("credentials", default=None)
+        self._false_token = ""  # the last one that was found out
+
+    def identify(self, credentials: Credentials) -> "asyncio.Future[None] | None":
+        """What the task of this call, and the tasks it starts, come with; `Credentials()` is nobody's.
+
+        Answers what the call has to wait for where the token may be so new that this member has yet to apply, or to hear of, the entry which made it.
+        """
+        self._credentials.set(credentials)
+        token = credentials.token.removeprefix("Bearer ")
+        if not token or not self._state.auth.enabled or self.jwt is not None or token == self._false_token or not self._may_be_new(token):
+            return None
+        caught_up = self._linearizable()
+        caught_up.add_done_callback(lambda done: self._judge(token, done))
+        return caught_up
+
+    def _may_be_new(self, token: str) -> bool:
+        return self._state.auth.made_at(token) >= self._state.applied_index  # members of 3.5.4 and later name the entry before
+
+    def _judge(self, token: str, caught_up: "asyncio.Future[None]") -> None:
+        """What is still not known was made by nobody, or by a cluster before this one: the call, which is about to come back, does not wait again."""
+        if not caught_up.cancelled() and caught_up.exception() is None and self._may_be_new(token):
+            self._false_token = token
+
+    def current(self) -> Caller | None:
+        """Who makes the call under way; None when nobody said. Raises RpcError for a token that is not valid (any more)."""
+        credentials, auth = self._credentials.get(), self._state.auth
+        if credentials is None or not auth.enabled:
+            return None
+        if token := credentials.token.removeprefix("Bearer "):
+            return self.jwt.caller_of(token) if self.jwt is not None else auth.caller_of(token, self._clock.monotonic())
+        return Caller(credentials.common_name, auth.revision) if credentials.common_name else None
+
+    def check_readable(self, key: bytes, range_end: bytes = b"") -> None:
+        """Raises RpcError unless the call under way may read the range."""
+        if self._state.auth.enabled:
+            self._state.auth.check(self.current(), key, range_end, READ)
+
+    def check_authenticated(self) -> None:
+        """Raises RpcError unless the call under way says who makes it, whatever he may do."""
+        if self._state.auth.enabled and self.current() is None:
+            raise errors.error(errors.USER_EMPTY)
+
+    def check_admin(self) -> None:
+        """Raises RpcError unless the call under way is made with root's role."""
+        if self._state.auth.enabled:
+            self._state.auth.check_admin(self.current())

@@ -1,0 +1,66 @@
+"""What the leader alone does about time: it proposes the end of leases, and of keys of the v2 store, whose time is over."""
+
+import asyncio
+
+from kubette.component_base import logs
+from kubette.etcd.apply import State
+from kubette.etcd.proposals import Proposals, unawaited
+from kubette.etcd.wire import int_field
+from kubette.etcd_api.errors import RpcError
+from kubette.etcd_api.metadata_pb2 import Request as V2Request
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+LEASE_REVOKE_BATCH = 500  # upstream revokes at most 1000 leases a second
+
+
+class LeaseKeeper:
+    """`wake` is set when a lease may end sooner than was known."""
+
+    def __init__(self, state: State, clock: Clock, proposals: Proposals, election_s: float) -> None:
+        self._state, self._clock, self._proposals, self._election_s = state, clock, proposals, election_s
+        self._is_leader = False
+        self._term_led = 0  # the last one that this member knew itself to lead in
+        self.wake = asyncio.Event()
+        self.expired = 0
+        self.renewed = 0
+
+    def promote(self, term: int) -> None:
+        self._is_leader, self._term_led = True, term
+        self._state.lessor.promote(self._clock.monotonic(), self._election_s)
+
+    def demote(self) -> None:
+        self._is_leader = False
+        self._state.lessor.demote()
+
+    async def revoke_expired(self) -> None:
+        """Propose the end of leases whose time is over, as long as this member leads."""
+        while True:
+            self.wake.clear()
+            now = self._clock.monotonic()
+            if self._is_leader:
+                for lease_id in self._state.lessor.expired(now, LEASE_REVOKE_BATCH):
+                    try:
+                        # Never by way of another leader, which has extended the lease: none ends before its time.
+                        future = self._proposals.propose(9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led)
+                    except RpcError:
+                        break
+                    self.expired += 1
+                    future.add_done_callback(unawaited)
+            pause = min(max(self._state.lessor.next_expiry() - now, 0.05), 3600.0) if self._is_leader else 3600.0
+            try:
+                async with asyncio.timeout(pause):
+                    await self.wake.wait()
+            except TimeoutError:
+                pass
+
+    def expire_v2(self) -> None:
+        """As leader, let the nodes of the v2 store expire whose time is over; called every tick or so."""
+        due = self._state.v2.next_expiration
+        now = int(self._clock.wall() * 1e9)
+        if self._is_leader and due and due <= now:
+            try:
+                self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString()).add_done_callback(unawaited)
+            except RpcError as error:
+                log.v(1, "Could not expire keys of the v2 store yet", err=error)

@@ -1,0 +1,20 @@
+"""Pure: the sizes, counts and times that a member keeps to."""
+
+from dataclasses import dataclass
+
+REQUEST_OVERHEAD_BYTES = 512 * 1024  # gRPC's allowance beyond --max-request-bytes
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """What a member accepts."""
+
+    max_request_bytes: int = 1536 * 1024
+    max_txn_ops: int = 128
+    quota_bytes: int = 2 << 30
+    snapshot_count: int = 10000
+    catch_up_entries: int = 5000  # kept behind a snapshot for slow members
+    max_snapshots: int = 5
+    token_ttl_s: float = 300.0  # of a token that is not used
+    request_timeout_s: float = 7.0  # 5 s for the disk, and two election timeouts
+    slow_apply_s: float = 0.1  # entries that take longer to apply are told of

@@ -1,0 +1,148 @@
+"""Requests on their way through the log: who waits for which, for how long, and how many may."""
+
+import asyncio
+import random
+from collections import deque
+from collections.abc import Callable, Sequence
+
+from google.protobuf.message import Message
+
+from kubette.etcd.apply import NOSPACE, State
+from kubette.etcd.auth import NEVER_OLD, ROOT, Caller
+from kubette.etcd.callers import Callers
+from kubette.etcd.limits import Limits
+from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd.wire import bytes_field, int_field, varint
+from kubette.etcd_api import errors
+from kubette.etcd_api.errors import RpcError
+from kubette.etcd_api.rpc_pb2 import AlarmRequest
+from kubette.raft.messages import EntryType, ProposalDropped
+from kubette.stdx.clock import Clock
+
+MAX_GAP = 5000  # entries waiting to be applied, beyond which requests are refused (upstream's maxGapBetweenApplyAndCommitIndex)
+MAX_QUEUED_BYTES = 64 << 20  # of requests that wait to be proposed: there is no leader, or the disk is slow
+_HEADER_TAG = varint(100 << 3 | 2)
+
+
+class Proposals:
+    """Those that this member made. `raft` is set before the first."""
+
+    raft: RaftLoop
+
+    def __init__(
+        self, member_id: int, state: State, limits: Limits, clock: Clock, callers: Callers, has_leader: Callable[[], bool], rng: random.Random | None
+    ) -> None:
+        self._member_id, self._state, self._limits, self._clock = member_id, state, limits, clock
+        self._callers, self._has_leader = callers, has_leader
+        self._waiting: dict[int, asyncio.Future[bytes]] = {}
+        self._deadlines: deque[tuple[float, int]] = deque()
+        self._proposed: deque[tuple[int, Sequence[int]]] = deque()  # (term of the leader they went to, request ids)
+        self._request_id = (member_id & 0xFFFF) << 48 | (rng or random.SystemRandom()).getrandbits(40) << 8
+        self.failed = 0
+
+    @property
+    def pending(self) -> int:
+        """Requests that wait for their answer from the log."""
+        return len(self._waiting)
+
+    def propose(self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0) -> "asyncio.Future[bytes]":
+        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its answer, applied. Raises RpcError.
+
+        With `as_leader_of` a term it is void once this member leads no more in that term.
+        """
+        if len(body) > self._limits.max_request_bytes:
+            raise errors.error(errors.REQUEST_TOO_LARGE)
+        if self.raft.node.committed > self._state.applied_index + MAX_GAP or self.raft.queued > MAX_GAP or self.raft.queued_bytes > MAX_QUEUED_BYTES:
+            raise errors.error(errors.TOO_MANY_REQUESTS)
+        request_id = self.next_id()
+        header = int_field(1, request_id)
+        if self._state.auth.enabled:
+            caller = Caller(ROOT, NEVER_OLD) if as_root else self._callers.current()
+            if caller is not None:
+                header += bytes_field(2, caller.name.encode()) + int_field(3, caller.revision)
+        data = bytes_field(number, body) + _HEADER_TAG + varint(len(header)) + header
+        future = self._expect(request_id)
+        self.raft.propose(request_id, data, as_leader_of)
+        return future
+
+    def check_quota(self) -> None:
+        """Refuse what would grow a full database, and say so to all members (upstream's quota). Raises RpcError."""
+        quota, state = self._limits.quota_bytes, self._state
+        if quota <= 0 or state.size <= quota:
+            return
+        if (NOSPACE, self._member_id) not in state.alarms:
+            alarm = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=self._member_id, alarm=NOSPACE)
+            self.propose(10, alarm.SerializeToString(), as_root=True).add_done_callback(unawaited)
+        raise errors.error(errors.NO_SPACE)
+
+    def propose_message(self, number: int, kind: type[Message], body: bytes) -> "asyncio.Future[bytes]":
+        """The same for a request that came encoded and goes on so: what cannot be read must not get into the log. Raises DecodeError as well."""
+        kind.FromString(body)
+        return self.propose(number, body)
+
+    def next_id(self) -> int:
+        self._request_id += 1
+        return self._request_id
+
+    def _expect(self, request_id: int) -> "asyncio.Future[bytes]":
+        future = self._waiting[request_id] = asyncio.get_running_loop().create_future()
+        self._deadlines.append((self._clock.monotonic() + self._limits.request_timeout_s, request_id))
+        return future
+
+    def answer(self, request_id: int, result: bytes | RpcError) -> bool:
+        """Answers whether anybody still waited for it."""
+        future = self._waiting.pop(request_id, None)
+        if future is None or future.done():
+            return False
+        if isinstance(result, RpcError):
+            future.set_exception(result)
+        else:
+            future.set_result(result)
+        return True
+
+    def is_waiting(self, request_id: int) -> bool:
+        return request_id in self._waiting
+
+    def proposed(self, request_ids: Sequence[int], term: int) -> None:
+        self._proposed.append((term, request_ids))
+        while self._proposed and not any(each in self._waiting for each in self._proposed[0][1]):
+            self._proposed.popleft()
+
+    def fail_lost(self, term: int) -> None:
+        """The first entry of `term` is applied: what went to an earlier leader and is not applied by now is lost with it.
+
+        Or nearly so (a deposed leader may pass it on): the error is not definite. Upstream lets the client wait for its timeout.
+        """
+        while self._proposed and self._proposed[0][0] < term:
+            for request_id in self._proposed.popleft()[1]:
+                if request_id in self._waiting and self.answer(request_id, errors.error(errors.LEADER_CHANGED)):
+                    self.failed += 1
+
+    async def propose_conf_change(self, data: bytes, change_id: int) -> None:
+        """Propose a configuration change and wait until it is in force. Raises RpcError."""
+        if not self._has_leader():
+            raise errors.error(errors.NO_LEADER)
+        future = self._expect(change_id)
+        try:
+            self.raft.node.propose_conf_change(data, EntryType.CONF_CHANGE)
+        except ProposalDropped:
+            self._waiting.pop(change_id, None)
+            raise errors.error(errors.NO_LEADER) from None
+        self.raft.nudge()
+        await future
+
+    def expire(self) -> None:
+        """Answer those whose time is over; called every tick or so."""
+        now = self._clock.monotonic()
+        while self._deadlines and self._deadlines[0][0] <= now:
+            _, request_id = self._deadlines.popleft()
+            if request_id in self._waiting and self.answer(
+                request_id, errors.error(errors.TIMEOUT if self._has_leader() else errors.TIMEOUT_LEADER_FAIL)
+            ):
+                self.failed += 1
+
+
+def unawaited(future: "asyncio.Future[bytes]") -> None:
+    """The callback of a proposal whose answer nobody waits for."""
+    if not future.cancelled():
+        future.exception()  # what is still to be done will be asked for again
