@@ -18,8 +18,8 @@ from harness.etcd_cluster import WAIT_S, Cluster
 from harness.etcd_processes import OURS, Member
 from harness.eventually import eventually
 from harness.ports import free_ports
-from kubette.etcd import wal
-from kubette.etcd.disk import SYSTEM_DISK
+from kubette.etcd.storage import wal
+from kubette.etcd.storage.disk import SYSTEM_DISK
 
 pytestmark = pytest.mark.slow
 

@@ -26,9 +26,11 @@ from harness.eventually import eventually
 from harness.ports import free_ports
 from harness.raw_http2 import RawClient
 from kubette.component_base.flags import FlagError
-from kubette.etcd import bbolt, config, config_sources, flag_table, membership, snapshotter
-from kubette.etcd.apply import empty_state
+from kubette.etcd.options import config, config_sources, flag_table
 from kubette.etcd.rim import http2
+from kubette.etcd.state import membership
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage import bbolt, snapshotter
 from kubette.etcd_api import auth_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.kv_pb2 import KeyValue

@@ -18,7 +18,7 @@ from harness import pki
 from harness.etcd_calls import CallError, Calls
 from harness.etcd_processes import OURS, REAL, Member
 from harness.ports import free_ports
-from kubette.etcd import raft_codec
+from kubette.etcd.storage import raft_codec
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft.messages import Message, MessageType
 

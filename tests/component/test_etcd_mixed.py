@@ -15,7 +15,7 @@ from harness.etcd_clients import Clients
 from harness.etcd_cluster import LOOK_S, WAIT_S, Cluster
 from harness.etcd_processes import OURS, REAL, Member
 from harness.ports import free_ports
-from kubette.etcd import bbolt
+from kubette.etcd.storage import bbolt
 from kubette.etcd_api import rpc_pb2 as pb
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]

@@ -8,7 +8,7 @@ from harness import etcd_processes as etcd
 from harness.etcd_processes import OURS, Done, Member
 from harness.golden import said
 from harness.ports import free_ports
-from kubette.etcd import bbolt
+from kubette.etcd.storage import bbolt
 
 pytestmark = pytest.mark.slow
 

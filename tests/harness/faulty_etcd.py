@@ -24,27 +24,27 @@ from typing import Any
 
 # Name -> the function that does it.
 POINTS = {
-    "log write": "kubette.etcd.wal:Wal.flush",
-    "log fsync": "kubette.etcd.wal:Wal.sync",
-    "log cut": "kubette.etcd.wal:Wal._cut",
-    "log release": "kubette.etcd.wal:Wal.release_to",
-    "log create": "kubette.etcd.wal:Wal.create",
-    "snapshot recorded": "kubette.etcd.wal:Wal.save_snapshot",
-    "apply": "kubette.etcd.server:Server.apply",
-    "conf change": "kubette.etcd.server:Server._apply_conf_change",
+    "log write": "kubette.etcd.storage.wal:Wal.flush",
+    "log fsync": "kubette.etcd.storage.wal:Wal.sync",
+    "log cut": "kubette.etcd.storage.wal:Wal._cut",
+    "log release": "kubette.etcd.storage.wal:Wal.release_to",
+    "log create": "kubette.etcd.storage.wal:Wal.create",
+    "snapshot recorded": "kubette.etcd.storage.wal:Wal.save_snapshot",
+    "apply": "kubette.etcd.member.server:Server.apply",
+    "conf change": "kubette.etcd.member.server:Server._apply_conf_change",
     "answer": "kubette.etcd.rim.grpc:Call.answer",
-    "messages": "kubette.etcd.transport:Transport.send",
-    "snapshot capture": "kubette.etcd.snapshotter:capture",
-    "database write": "kubette.etcd.snapshotter:write_database",
-    "snap write": "kubette.etcd.snapshotter:save_snap",
-    "snap purge": "kubette.etcd.snapshotter:purge",
-    "snapshot send": "kubette.etcd.peer_snapshots:PeerSnapshots.send",
-    "snapshot receive": "kubette.etcd.peer_snapshots:PeerSnapshots.receive",
-    "snapshot install": "kubette.etcd.server:Server.install_snapshot",
-    "received load": "kubette.etcd.snapshots:Snapshots._load_received",
+    "messages": "kubette.etcd.peers.transport:Transport.send",
+    "snapshot capture": "kubette.etcd.storage.snapshotter:capture",
+    "database write": "kubette.etcd.storage.snapshotter:write_database",
+    "snap write": "kubette.etcd.storage.snapshotter:save_snap",
+    "snap purge": "kubette.etcd.storage.snapshotter:purge",
+    "snapshot send": "kubette.etcd.peers.peer_snapshots:PeerSnapshots.send",
+    "snapshot receive": "kubette.etcd.peers.peer_snapshots:PeerSnapshots.receive",
+    "snapshot install": "kubette.etcd.member.server:Server.install_snapshot",
+    "received load": "kubette.etcd.member.snapshots:Snapshots._load_received",
     "compaction": "kubette.etcd.mvcc.store:Store.compact",
     "defragment": "kubette.etcd.services.maintenance:Maintenance.defragment",
-    "lease revoke": "kubette.etcd.lessor:Lessor.revoke",
+    "lease revoke": "kubette.etcd.state.lessor:Lessor.revoke",
 }
 DISK_CALLS = ("pwrite", "fsync", "fdatasync", "rename", "replace", "unlink", "ftruncate")
 
@@ -148,7 +148,7 @@ def main(words: list[str]) -> int:
             where, _, count = rest.rpartition(":")
             _kill(where, int(count))
         elif kind == "segment":
-            from kubette.etcd import wal
+            from kubette.etcd.storage import wal
 
             wal.SEGMENT_BYTES = int(rest)
         elif kind == "error":

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
-from kubette.etcd.disk import SYSTEM_DISK, Buffer, SystemDisk
+from kubette.etcd.storage.disk import SYSTEM_DISK, Buffer, SystemDisk
 
 SECTOR_BYTES = 512
 

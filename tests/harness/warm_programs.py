@@ -29,7 +29,7 @@ _PACKAGES = ("kubette.cli", "kubette.etcdctl", "kubette.machines")
 _MODULES = (
     KUBETTE,
     "kubette.etcdctl.__main__",
-    "kubette.etcd.snapshot_files",
+    "kubette.etcd.storage.snapshot_files",
     "kubette.init.journalctl",
     "kubette.init.systemctl",
     "kubette.runtime.crictl",

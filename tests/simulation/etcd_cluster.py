@@ -17,11 +17,12 @@ from harness import linearizability, watch_checks
 from harness.linearizability import Operation, UndecidedError
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.etcd import membership, raft_codec, wal
-from kubette.etcd.limits import Limits
-from kubette.etcd.server import Server
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.server import Server
 from kubette.etcd.services import watch as watch_service
-from kubette.etcd.wal import WalError
+from kubette.etcd.state import membership
+from kubette.etcd.storage import raft_codec, wal
+from kubette.etcd.storage.wal import WalError
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft import describe
 from kubette.raft.member import CAMPAIGN_TRANSFER, Role

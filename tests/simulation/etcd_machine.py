@@ -12,11 +12,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol
 
-from kubette.etcd import bootstrap, config, flag_table, housekeeping, membership, peer_errors, raft_codec, snapshotter, wal
-from kubette.etcd.limits import Limits
-from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd import bootstrap, housekeeping
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.member.snapshots import ReplayingError
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.peers import peer_errors
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim.http1 import Request
-from kubette.etcd.server import Server
 from kubette.etcd.services import watch as watch_service
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.http import Questions
@@ -24,8 +28,8 @@ from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import Lease
 from kubette.etcd.services.maintenance import Maintenance
 from kubette.etcd.services.watch import Watch
-from kubette.etcd.snapshots import ReplayingError
-from kubette.etcd.version_monitor import VersionMonitor
+from kubette.etcd.state import membership
+from kubette.etcd.storage import raft_codec, snapshotter, wal
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.raft.messages import Entry, EntryType, HardState, Message, MessageType, ReadState, Snapshot

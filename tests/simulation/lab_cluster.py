@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Generator, Iterable
 from dataclasses import dataclass, field
 
-from kubette.etcd import raft_codec
+from kubette.etcd.storage import raft_codec
 from kubette.raft import describe
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options, Role

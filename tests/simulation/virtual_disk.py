@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from kubette.etcd.disk import Buffer
+from kubette.etcd.storage.disk import Buffer
 
 SECTOR_BYTES = 512
 SPARE_BYTES = 4096  # of zeros that a preallocated file shows behind its content

@@ -9,7 +9,8 @@ from typing import Any
 from kubette.component_base import config_file, flags, run
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError
-from kubette.etcd import config, config_sources, flag_table, flag_usage, version
+from kubette.etcd import version
+from kubette.etcd.options import config, config_sources, flag_table, flag_usage
 
 FLAGS = flag_table.flag_set()
 USAGE_CODE = 2  # Go's, for a command line that cannot be read

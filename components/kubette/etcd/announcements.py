@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from kubette.component_base import logs
 from kubette.component_base.flags import format_duration
-from kubette.etcd.config import Config
+from kubette.etcd.options.config import Config
 
 log = logs.logger(__name__)
 

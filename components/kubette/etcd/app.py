@@ -12,27 +12,21 @@ from kubette.component_base import logs, notify, tls
 from kubette.component_base.flags import FlagError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.etcd import (
-    announcements,
-    bootstrap,
-    compactor,
-    housekeeping,
-    jwt_tokens,
-    memory_lock,
-    peer_snapshots,
-    tls_contexts,
-    version_monitor,
-    wal,
-)
-from kubette.etcd.callers import Credentials
-from kubette.etcd.config import Config, Tls
-from kubette.etcd.corruption import Checker
-from kubette.etcd.limits import REQUEST_OVERHEAD_BYTES, Limits
-from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd import announcements, bootstrap, housekeeping, memory_lock, tls_contexts
+from kubette.etcd.member import compactor, jwt_tokens
+from kubette.etcd.member.callers import Credentials
+from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES, Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.options.config import Config, Tls
+from kubette.etcd.peers import peer_snapshots, version_monitor
+from kubette.etcd.peers.corruption import Checker
+from kubette.etcd.peers.snapshot_transfer import Arrivals
+from kubette.etcd.peers.transport import Transport
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim import http1, listener
 from kubette.etcd.rim.grpc import Call, GrpcHandler
 from kubette.etcd.rim.http2 import Settings
-from kubette.etcd.server import Server
 from kubette.etcd.services import metrics, network_metrics, origin, pprof
 from kubette.etcd.services.auth import Auth
 from kubette.etcd.services.cluster import Cluster
@@ -50,10 +44,8 @@ from kubette.etcd.services.v2_keys import V2Keys
 from kubette.etcd.services.v2_members import V2Members
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
-from kubette.etcd.snapshot_transfer import Arrivals
-from kubette.etcd.transport import Transport
+from kubette.etcd.storage import wal
 from kubette.etcd.version import cluster_version
-from kubette.etcd.version_monitor import VersionMonitor
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
 from kubette.stdx.clock import SYSTEM_CLOCK

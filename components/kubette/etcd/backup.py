@@ -7,11 +7,13 @@ started from it with `--force-new-cluster` is the first of the new cluster.
 import time
 from pathlib import Path
 
-from kubette.etcd import offline, snapshotter, v2_apply, wal
-from kubette.etcd.apply import State, empty_state
-from kubette.etcd.disk import SYSTEM_DISK
-from kubette.etcd.membership import Member
-from kubette.etcd.v2_store import Node
+from kubette.etcd import offline
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.apply import State, empty_state
+from kubette.etcd.state.membership import Member
+from kubette.etcd.state.v2_store import Node
+from kubette.etcd.storage import snapshotter, wal
+from kubette.etcd.storage.disk import SYSTEM_DISK
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, HardState
 

@@ -16,12 +16,14 @@ from urllib.parse import urlsplit
 
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.etcd import data_dir, forced, membership, peer_http, raft_codec, snapshot_files, snapshotter, v2_apply, wal
-from kubette.etcd.apply import State, empty_state
-from kubette.etcd.config import Config
-from kubette.etcd.disk import SYSTEM_DISK, Disk
-from kubette.etcd.log_requests import request_of
-from kubette.etcd.membership import Member
+from kubette.etcd.options.config import Config
+from kubette.etcd.peers import peer_http
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.apply import State, empty_state
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage import data_dir, forced, raft_codec, snapshot_files, snapshotter, wal
+from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kubette.etcd.server import Server
+from kubette.etcd.member.server import Server
 from kubette.etcd.services.watch import Watch
 
 HOUSEKEEPING_S = 0.25  # timeouts of requests are as exact as this

@@ -13,12 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base.run import StartupError
-from kubette.etcd import bbolt, bootstrap, disk, membership, raft_codec, snapshot_files, snapshotter, v2_apply, wal
-from kubette.etcd.apply import Applier, State
-from kubette.etcd.disk import SYSTEM_DISK
-from kubette.etcd.log_requests import request_of
+from kubette.etcd import bootstrap
 from kubette.etcd.mvcc import revision
-from kubette.etcd.v2_store import V2Store
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.apply import Applier, State
+from kubette.etcd.state.v2_store import V2Store
+from kubette.etcd.storage import bbolt, disk, raft_codec, snapshot_files, snapshotter, wal
+from kubette.etcd.storage.disk import SYSTEM_DISK
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.raft.messages import ConfState, Entry, EntryType, Snapshot
 from kubette.stdx.clock import SYSTEM_CLOCK

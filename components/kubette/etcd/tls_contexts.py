@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 
 from kubette.component_base import logs, tls, tls_words
 from kubette.component_base.run import StartupError
-from kubette.etcd import peer_identity
-from kubette.etcd.config import Tls
+from kubette.etcd.options.config import Tls
+from kubette.etcd.peers import peer_identity
 
 log = logs.logger(__name__)
 _VERSIONS = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3, "": ssl.TLSVersion.MAXIMUM_SUPPORTED}

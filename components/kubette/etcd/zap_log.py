@@ -11,7 +11,7 @@ from typing import Any, TextIO
 
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.etcd.config import Logging
+from kubette.etcd.options.config import Logging
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _LEVELS = {"debug": 0, "info": 1, "warn": 2, "error": 3, "panic": 4, "fatal": 5}

@@ -118,7 +118,7 @@ def _defrag(context: Context) -> None:
 
 def defragment_offline(data_dir: str) -> None:
     """The database of a member that does not run; waits for one that is about to end."""
-    from kubette.etcd import snapshot_files
+    from kubette.etcd.storage import snapshot_files
 
     told = False
     while True:

@@ -16,7 +16,7 @@ DESCRIPTION = "An administrative command line tool for etcd3."
 def _hash_kv(context: Context) -> None:
     if len(context.args) != 1:
         raise CommandError(f"accepts 1 arg(s), received {len(context.args)}")
-    from kubette.etcd import snapshot_files
+    from kubette.etcd.storage import snapshot_files
 
     _ = context.style
     try:

@@ -19,7 +19,7 @@ def _member_id(context: Context) -> int:
 
 def _urls(text: str) -> tuple[str, ...]:
     """The client refuses what cannot be a member's URL before anybody is asked."""
-    from kubette.etcd import flag_table
+    from kubette.etcd.options import flag_table
 
     try:
         return flag_table.urls(text)

@@ -82,7 +82,7 @@ def status(context: Context) -> None:
     """`snapshot status`."""
     if len(context.args) != 1:
         raise bad_args("snapshot status requires exactly one argument")
-    from kubette.etcd import snapshot_files
+    from kubette.etcd.storage import snapshot_files
 
     _ = context.style
     newer = versions.since("3.6")
@@ -96,7 +96,7 @@ def restore(context: Context) -> None:
     """`snapshot restore`."""
     if len(context.args) != 1:
         raise bad_args("snapshot restore requires exactly one argument")
-    from kubette.etcd import snapshot_files
+    from kubette.etcd.storage import snapshot_files
 
     options = context.options
     bump = options.bump_revision

@@ -13,7 +13,8 @@ from kubette.etcdctl.snapshots import log_line
 
 
 def _migrate(context: Context) -> None:
-    from kubette.etcd import offline, storage_version
+    from kubette.etcd import offline
+    from kubette.etcd.storage import storage_version
 
     options = context.options
     target = _version(options.target_version)
@@ -38,7 +39,8 @@ def _version(text: str) -> tuple[int, int]:
 
 
 def _change(data_dir: Path, target: tuple[int, int], force: bool) -> None:
-    from kubette.etcd import offline, storage_version
+    from kubette.etcd import offline
+    from kubette.etcd.storage import storage_version
 
     buckets, meta = offline.database(data_dir)
     try:

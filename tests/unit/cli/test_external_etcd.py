@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from kubette.cli import bring_up, external_etcd, kubeadm_config
-from kubette.etcd import flag_table
+from kubette.etcd.options import flag_table
 from kubette.init import unit_file
 from kubette.kubeadm import documents
 from kubette.machines import spec

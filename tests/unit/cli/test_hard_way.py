@@ -11,7 +11,7 @@ from cryptography import x509
 
 from kubette.cli import diagnosis, hard_way, hard_way_certificates, hard_way_files, kubeadm_config, tree_writer
 from kubette.component_base.flags import FlagSet
-from kubette.etcd import flag_table
+from kubette.etcd.options import flag_table
 from kubette.init import unit_file
 from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_controller_manager import config as kcm_config

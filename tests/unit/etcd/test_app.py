@@ -6,16 +6,17 @@ from types import SimpleNamespace
 import pytest
 
 from kubette.component_base.run import StartupError
-from kubette.etcd import app, config, flag_table
-from kubette.etcd.apply import empty_state
-from kubette.etcd.callers import Credentials
-from kubette.etcd.limits import Limits
+from kubette.etcd import app
+from kubette.etcd.member.callers import Credentials
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.server import Server
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.peers.snapshot_transfer import Arrivals
+from kubette.etcd.peers.transport import Transport
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim.http1 import ClientReader, Request, Response
-from kubette.etcd.server import Server
-from kubette.etcd.snapshot_transfer import Arrivals
-from kubette.etcd.transport import Transport
-from kubette.etcd.version_monitor import VersionMonitor
-from kubette.etcd.wal import WalError
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage.wal import WalError
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 

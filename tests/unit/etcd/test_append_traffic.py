@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.etcd.append_traffic import RECENT, Flow, Follower
+from kubette.etcd.peers.append_traffic import RECENT, Flow, Follower
 
 
 def test_rates_are_of_recent_appends_and_end_with_them() -> None:

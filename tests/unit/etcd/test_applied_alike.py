@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import Applier, State, empty_state
-from kubette.etcd.auth import NEVER_OLD
-from kubette.etcd.ranges import encode_range
 from kubette.etcd.services import kv
+from kubette.etcd.state.apply import Applier, State, empty_state
+from kubette.etcd.state.auth import NEVER_OLD
+from kubette.etcd.state.ranges import encode_range
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import auth_pb2, errors
 from kubette.etcd_api import rpc_pb2 as pb

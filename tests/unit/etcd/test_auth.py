@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.etcd import auth
-from kubette.etcd.auth import READ, WRITE, AuthStore, Caller
+from kubette.etcd.state import auth
+from kubette.etcd.state.auth import READ, WRITE, AuthStore, Caller
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.auth_pb2 import Permission, UserAddOptions

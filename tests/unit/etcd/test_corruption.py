@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from kubette.etcd.corruption import KeysHash, suspects
+from kubette.etcd.peers.corruption import KeysHash, suspects
 
 OWN = KeysHash(member=1, hash=11, revision=60, compacted=20, current=60)
 SAME = replace(OWN, member=2)

@@ -11,10 +11,12 @@ import google_crc32c
 import pytest
 
 from kubette.component_base.run import StartupError
-from kubette.etcd import bbolt, bootstrap, config, flag_table, raft_codec, snapshotter, wal
-from kubette.etcd.apply import Applier, empty_state
-from kubette.etcd.disk import SYSTEM_DISK
+from kubette.etcd import bootstrap
 from kubette.etcd.mvcc import revision
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.state.apply import Applier, empty_state
+from kubette.etcd.storage import bbolt, raft_codec, snapshotter, wal
+from kubette.etcd.storage.disk import SYSTEM_DISK
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest, RequestHeader

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import bbolt, snapshotter
-from kubette.etcd.apply import empty_state
-from kubette.etcd.membership import Member
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage import bbolt, snapshotter
 from kubette.raft.messages import ConfState, Snapshot
 
 

@@ -7,16 +7,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from kubette.etcd import compactor, config, flag_table
-from kubette.etcd.apply import empty_state
-from kubette.etcd.limits import Limits
-from kubette.etcd.membership import Member
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
-from kubette.etcd.snapshot_transfer import Arrivals
-from kubette.etcd.transport import Transport
-from kubette.etcd.version_monitor import VersionMonitor
-from kubette.etcd.wal import Wal
+from kubette.etcd.member import compactor
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.peers.snapshot_transfer import Arrivals
+from kubette.etcd.peers.transport import Transport
+from kubette.etcd.peers.version_monitor import VersionMonitor
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage.wal import Wal
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options, Role

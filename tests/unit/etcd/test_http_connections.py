@@ -18,7 +18,7 @@ from kubette.etcd.rim.listener import Sniffer, listen
 from kubette.etcd.services import json_gateway
 from kubette.etcd.services.json_gateway import JsonGateway
 from kubette.etcd.services.v2_keys import V2Keys
-from kubette.etcd.v2_store import V2Store
+from kubette.etcd.state.v2_store import V2Store
 from kubette.etcd_api import rpc_pb2, v3lock_pb2
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from kubette.component_base.run import StartupError
-from kubette.etcd import bootstrap, config, flag_table
-from kubette.etcd.membership import Member
+from kubette.etcd import bootstrap
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.state.membership import Member
 
 OWN, OTHER = "http://127.0.0.1:2380", "http://127.0.0.1:12380"
 

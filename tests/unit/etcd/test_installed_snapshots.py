@@ -8,17 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import snapshotter, v2_apply
-from kubette.etcd.apply import MIN_DB_BYTES, empty_state
-from kubette.etcd.auth import NEVER_OLD
-from kubette.etcd.callers import Credentials
-from kubette.etcd.limits import Limits
-from kubette.etcd.membership import Member
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
+from kubette.etcd.member.callers import Credentials
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.member.snapshots import ReplayingError
 from kubette.etcd.services.lease import Lease
-from kubette.etcd.snapshots import ReplayingError
-from kubette.etcd.wal import Wal
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.apply import MIN_DB_BYTES, empty_state
+from kubette.etcd.state.auth import NEVER_OLD
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage import snapshotter
+from kubette.etcd.storage.wal import Wal
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.lessor import Lessor
 from kubette.etcd.services.lease import Lease
+from kubette.etcd.state.lessor import Lessor
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 

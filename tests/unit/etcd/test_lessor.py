@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.etcd.lessor import FOREVER, LeaseExistsError, LeaseNotFoundError, LeaseTtlTooLargeError, Lessor
+from kubette.etcd.state.lessor import FOREVER, LeaseExistsError, LeaseNotFoundError, LeaseTtlTooLargeError, Lessor
 
 
 def primary() -> Lessor:

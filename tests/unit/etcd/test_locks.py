@@ -9,16 +9,16 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import empty_state
-from kubette.etcd.limits import Limits
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
 from kubette.etcd.services.election import Election
 from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import GRANT, Lease
 from kubette.etcd.services.lock import Lock
 from kubette.etcd.services.session import Sessions
-from kubette.etcd.wal import Wal
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage.wal import Wal
 from kubette.etcd_api import errors, rpc_pb2, v3election_pb2, v3lock_pb2
 from kubette.etcd_api.errors import RpcError
 from kubette.raft.log import RaftLog

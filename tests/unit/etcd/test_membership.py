@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.etcd.membership import Member, Membership, MembershipError, promotion_context, to_json
+from kubette.etcd.state.membership import Member, Membership, MembershipError, promotion_context, to_json
 from kubette.raft.messages import ConfChange, ConfChangeType
 
 VOTER = Member(1, ("http://one:2380",), "one")

@@ -5,8 +5,9 @@ import struct
 
 import pytest
 
-from kubette.etcd import peer_streams, raft_codec
-from kubette.etcd.peer_streams import APPENDS, KINDS, MESSAGE
+from kubette.etcd.peers import peer_streams
+from kubette.etcd.peers.peer_streams import APPENDS, KINDS, MESSAGE
+from kubette.etcd.storage import raft_codec
 from kubette.raft.messages import Entry, Message, MessageType
 
 SENDER, RECEIVER = 1, 2

@@ -15,8 +15,9 @@ from cryptography import x509
 
 from harness.handshakes import shake_hands, unverified_client
 from harness.pki import Authority, Issued
-from kubette.etcd import config, flag_table, peer_http, peer_identity
-from kubette.etcd.config import Tls
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.options.config import Tls
+from kubette.etcd.peers import peer_http, peer_identity
 from kubette.etcd.tls_contexts import Doorman, client_context, server_context
 
 ADDRESS = "192.0.2.7"

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import linearizable_reads
-from kubette.etcd.apply import empty_state
-from kubette.etcd.disk import SystemDisk
-from kubette.etcd.limits import Limits
-from kubette.etcd.proposals import MAX_GAP, MAX_QUEUED_BYTES
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
-from kubette.etcd.wal import Wal
+from kubette.etcd.member import linearizable_reads
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.proposals import MAX_GAP, MAX_QUEUED_BYTES
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage.disk import SystemDisk
+from kubette.etcd.storage.wal import Wal
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.log import RaftLog

@@ -4,8 +4,8 @@ import math
 
 import pytest
 
-from kubette.etcd import reconfiguration
-from kubette.etcd.membership import Member, MembershipError
+from kubette.etcd.state import reconfiguration
+from kubette.etcd.state.membership import Member, MembershipError
 
 LONG, SHORT, AWAY = 5.1, 4.9, 0.0
 

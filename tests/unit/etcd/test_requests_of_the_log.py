@@ -3,8 +3,8 @@
 import pytest
 
 from kubette.component_base.run import StartupError
-from kubette.etcd.apply import Applier, empty_state
-from kubette.etcd.log_requests import request_of
+from kubette.etcd.state.apply import Applier, empty_state
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import rpc_pb2 as pb
 

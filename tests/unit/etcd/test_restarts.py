@@ -9,13 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import backup, bootstrap, config, flag_table, offline, snapshot_files, snapshotter, v2_apply, wal
-from kubette.etcd.apply import State, empty_state
-from kubette.etcd.disk import SYSTEM_DISK
-from kubette.etcd.limits import Limits
-from kubette.etcd.membership import Member, promotion_context, to_json
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
+from kubette.etcd import backup, bootstrap, offline
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.options import config, flag_table
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.apply import State, empty_state
+from kubette.etcd.state.membership import Member, promotion_context, to_json
+from kubette.etcd.storage import snapshot_files, snapshotter, wal
+from kubette.etcd.storage.disk import SYSTEM_DISK
 from kubette.etcd_api import raft_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.metadata_pb2 import Request as V2Request

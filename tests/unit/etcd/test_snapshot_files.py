@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import bbolt, snapshot_files, snapshotter
-from kubette.etcd.apply import empty_state
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage import bbolt, snapshot_files, snapshotter
 from kubette.raft.messages import ConfState
 from kubette.stdx import files
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd.snapshot_transfer import KEPT_S, Arrivals, Identity, OffsetError
+from kubette.etcd.peers.snapshot_transfer import KEPT_S, Arrivals, Identity, OffsetError
 
 FILE = bytes(range(256)) * 1000
 OURS = Identity(7, "one")
@@ -172,7 +172,7 @@ async def test_a_full_disk_gets_its_space_back(receiver: Receiver, monkeypatch: 
     def full(*_: object) -> None:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("kubette.etcd.snapshot_transfer._write_all", full)
+    monkeypatch.setattr("kubette.etcd.peers.snapshot_transfer._write_all", full)
     with pytest.raises(OSError, match="No space left"):
         await receiver.take(FILE)
     assert (receiver.files(), receiver.arrivals.resume(OURS)) == (0, 0)

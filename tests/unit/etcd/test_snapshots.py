@@ -7,13 +7,13 @@ import threading
 from pathlib import Path
 from typing import BinaryIO
 
-from kubette.etcd import snapshotter
-from kubette.etcd.apply import empty_state
-from kubette.etcd.disk import SystemDisk
-from kubette.etcd.limits import Limits
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.server import Server
-from kubette.etcd.wal import Wal
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.storage import snapshotter
+from kubette.etcd.storage.disk import SystemDisk
+from kubette.etcd.storage.wal import Wal
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, Snapshot

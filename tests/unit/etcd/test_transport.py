@@ -9,18 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import departure, peer_http, peer_snapshots, raft_codec
-from kubette.etcd.apply import empty_state
-from kubette.etcd.limits import Limits
-from kubette.etcd.membership import Member
-from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd.member import departure
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers import peer_http, peer_snapshots
+from kubette.etcd.peers.snapshot_transfer import Arrivals
+from kubette.etcd.peers.transport import PIPELINE_PATH, Transport
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim import tcp
 from kubette.etcd.rim.http1 import ClientReader, Request
-from kubette.etcd.server import Server
-from kubette.etcd.snapshot_transfer import Arrivals
-from kubette.etcd.transport import PIPELINE_PATH, Transport
-from kubette.etcd.version_monitor import VersionMonitor
-from kubette.etcd.wal import Wal
+from kubette.etcd.state.apply import empty_state
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage import raft_codec
+from kubette.etcd.storage.wal import Wal
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, Message, MessageType, Snapshot

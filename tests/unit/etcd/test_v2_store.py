@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from kubette.etcd import v2_apply
-from kubette.etcd.v2_store import V2Error, V2Store, Watcher, clean, parse_time, time_text
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.v2_store import V2Error, V2Store, Watcher, clean, parse_time, time_text
 from kubette.etcd_api.metadata_pb2 import Request
 
 SECOND = 1_000_000_000

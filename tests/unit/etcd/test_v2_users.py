@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import Applier, empty_state
 from kubette.etcd.services.v2_users import V2Users
-from kubette.etcd.v2_auth import V2AuthError
+from kubette.etcd.state.apply import Applier, empty_state
+from kubette.etcd.state.v2_auth import V2AuthError
 
 
 @pytest.mark.parametrize("name", ["../../1/mine", "x/../../../1/mine", "sub/root", "..", ".", "", "other"])

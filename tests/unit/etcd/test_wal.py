@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd import wal
-from kubette.etcd.disk import SystemDisk
+from kubette.etcd.storage import wal
+from kubette.etcd.storage.disk import SystemDisk
 from kubette.raft.messages import Entry, HardState
 
 METADATA = b"\x08\x01\x10\x02"

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from kubette.etcd.apply import empty_state
-from kubette.etcd.limits import Limits
+from kubette.etcd.member.limits import Limits
 from kubette.etcd.mvcc import watchers
 from kubette.etcd.mvcc.store import Change, Store
 from kubette.etcd.mvcc.watchers import Watcher, WatcherHub
 from kubette.etcd.services.watch import QUEUE_BYTES, Watch
+from kubette.etcd.state.apply import empty_state
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.stdx.tasks import Scope
 

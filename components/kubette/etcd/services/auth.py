@@ -6,10 +6,11 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from kubette.etcd import passwords, version
-from kubette.etcd.auth import Caller
+from kubette.etcd import version
+from kubette.etcd.member import passwords
+from kubette.etcd.member.server import Server
 from kubette.etcd.rim.grpc import Method
-from kubette.etcd.server import Server
+from kubette.etcd.state.auth import Caller
 from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -4,10 +4,11 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence
 
-from kubette.etcd import membership, reconfiguration, url_rules
-from kubette.etcd.membership import Member, MembershipError
+from kubette.etcd import url_rules
+from kubette.etcd.member.server import Server
 from kubette.etcd.rim.grpc import Method
-from kubette.etcd.server import Server
+from kubette.etcd.state import membership, reconfiguration
+from kubette.etcd.state.membership import Member, MembershipError
 from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors, raft_pb2
 from kubette.etcd_api import rpc_pb2 as pb

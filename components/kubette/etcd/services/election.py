@@ -3,10 +3,10 @@
 import asyncio
 from collections.abc import Sequence
 
+from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
 from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.server import Server
 from kubette.etcd.services import session
 from kubette.etcd.services.session import Sessions
 from kubette.etcd_api import rpc_pb2

@@ -6,13 +6,16 @@ from urllib.parse import parse_qs
 from google.protobuf.message import DecodeError
 
 from kubette.component_base.metrics import Registry
-from kubette.etcd import membership, peer_errors, storage_version, version
+from kubette.etcd import version
+from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
+from kubette.etcd.peers import peer_errors
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim.http1 import Request, Response
-from kubette.etcd.server import Server
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.lease import Lease
-from kubette.etcd.version_monitor import VersionMonitor
+from kubette.etcd.state import membership
+from kubette.etcd.storage import storage_version
 from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -3,10 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from kubette.etcd import auth
-from kubette.etcd.lessor import MAX_TTL_S, LeaseNotFoundError
+from kubette.etcd.member.server import Server
 from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.server import Server
+from kubette.etcd.state import auth
+from kubette.etcd.state.lessor import MAX_TTL_S, LeaseNotFoundError
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -8,10 +8,10 @@ from typing import BinaryIO
 
 import google_crc32c
 
-from kubette.etcd import snapshotter
+from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
 from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.server import Server
+from kubette.etcd.storage import snapshotter
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

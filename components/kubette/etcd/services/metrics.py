@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from kubette.component_base import process_metrics
 from kubette.component_base.metrics import Registry, Table
-from kubette.etcd.server import Server
+from kubette.etcd.member.server import Server
 from kubette.etcd_api import rpc_pb2 as pb
 
 _V2_WRITES = {"create": "create", "set": "sets", "update": "update", "delete": "delete"}

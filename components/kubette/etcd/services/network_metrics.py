@@ -4,9 +4,9 @@ from collections.abc import Callable, Mapping
 
 from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram, Registry, Table
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers.transport import Transport
 from kubette.etcd.rim.grpc import Call, GrpcHandler
-from kubette.etcd.server import Server
-from kubette.etcd.transport import Transport
 from kubette.etcd_api.errors import Code
 
 log = logs.logger(__name__)

@@ -7,9 +7,9 @@ import asyncio
 import contextlib
 from collections.abc import Iterator, Sequence
 
+from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
-from kubette.etcd.server import Server
 from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import Lease
 from kubette.etcd_api import rpc_pb2 as pb

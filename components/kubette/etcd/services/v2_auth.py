@@ -4,14 +4,14 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 from urllib.parse import unquote
 
-from kubette.etcd import v2_auth
+from kubette.etcd.member.server import Server
 from kubette.etcd.rim.http1 import Request, Response
-from kubette.etcd.server import Server
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.v2_http import answer, not_allowed, refusal
 from kubette.etcd.services.v2_users import V2Users
-from kubette.etcd.v2_auth import Changes, Role, User, V2AuthError
-from kubette.etcd.v2_store import V2Error, clean
+from kubette.etcd.state import v2_auth
+from kubette.etcd.state.v2_auth import Changes, Role, User, V2AuthError
+from kubette.etcd.state.v2_store import V2Error, clean
 
 PREFIX = "/v2/auth"
 Named = TypeVar("Named", User, Role)

@@ -3,15 +3,15 @@
 from typing import Any
 
 from kubette.etcd import url_rules
-from kubette.etcd.append_traffic import AppendTraffic
-from kubette.etcd.membership import Member
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers.append_traffic import AppendTraffic
 from kubette.etcd.rim.http1 import Request, Response
-from kubette.etcd.server import Server
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.v2_http import answer, not_allowed, refusal
 from kubette.etcd.services.v2_users import V2Users
-from kubette.etcd.v2_store import time_text
+from kubette.etcd.state.membership import Member
+from kubette.etcd.state.v2_store import time_text
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError

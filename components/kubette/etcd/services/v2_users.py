@@ -6,12 +6,13 @@ import json
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.etcd import passwords, v2_auth
+from kubette.etcd.member import passwords
+from kubette.etcd.member.server import Server
 from kubette.etcd.rim.http1 import Request
-from kubette.etcd.server import Server
 from kubette.etcd.services import v2_http
-from kubette.etcd.v2_auth import EVERYTHING, GUEST, ROOT, Changes, Role, User, V2AuthError
-from kubette.etcd.v2_store import KEY_NOT_FOUND, NODE_EXIST, V2Error
+from kubette.etcd.state import v2_auth
+from kubette.etcd.state.v2_auth import EVERYTHING, GUEST, ROOT, Changes, Role, User, V2AuthError
+from kubette.etcd.state.v2_store import KEY_NOT_FOUND, NODE_EXIST, V2Error
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 
 log = logs.logger(__name__)

@@ -7,12 +7,12 @@ history when it reads again (see mvcc/watchers.py).
 import asyncio
 from collections.abc import Sequence
 
-from kubette.etcd.limits import REQUEST_OVERHEAD_BYTES
+from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES
+from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc import revision
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
 from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.server import Server
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -7,7 +7,7 @@ import pytest
 
 from kubette.cli.errors import CommandError
 from kubette.cli.trace import etcd_log, gather
-from kubette.etcd import wal
+from kubette.etcd.storage import wal
 from kubette.etcd_api import raft_internal_pb2
 from kubette.raft.messages import Entry, EntryType, HardState
 

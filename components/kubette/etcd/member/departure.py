@@ -3,7 +3,7 @@
 import asyncio
 
 from kubette.component_base import logs
-from kubette.etcd.apply import State
+from kubette.etcd.state.apply import State
 
 log = logs.logger(__name__)
 REMOVED_DELAY_S = 1.0  # a removed member goes on helping for this long, at least

@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.etcd import auth as auth_rules
-from kubette.etcd import v2_apply
-from kubette.etcd.auth import AuthStore, Caller
-from kubette.etcd.lessor import LeaseExistsError, LeaseNotFoundError, LeaseTtlTooLargeError, Lessor
-from kubette.etcd.membership import Membership
 from kubette.etcd.mvcc.store import Change, CompactedError, FutureRevisionError, Store, Transaction
 from kubette.etcd.mvcc.watchers import WatcherHub
-from kubette.etcd.ranges import encode_range
-from kubette.etcd.v2_store import Event, V2Store
+from kubette.etcd.state import auth as auth_rules
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.auth import AuthStore, Caller
+from kubette.etcd.state.lessor import LeaseExistsError, LeaseNotFoundError, LeaseTtlTooLargeError, Lessor
+from kubette.etcd.state.membership import Membership
+from kubette.etcd.state.ranges import encode_range
+from kubette.etcd.state.v2_store import Event, V2Store
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -3,7 +3,7 @@
 from typing import Any
 
 from kubette.component_base.flags import Flag, format_duration
-from kubette.etcd import flag_table
+from kubette.etcd.options import flag_table
 
 COMMANDS = """Usage:
 

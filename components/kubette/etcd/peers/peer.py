@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
 from kubette.component_base import logs
-from kubette.etcd import peer_http, peer_streams
-from kubette.etcd.peer_http import Answer, Connection
+from kubette.etcd.peers import peer_http, peer_streams
+from kubette.etcd.peers.peer_http import Answer, Connection
 from kubette.etcd.version import MIN_CLUSTER_VERSION
 from kubette.raft.messages import Message
 

@@ -8,7 +8,7 @@ A reader is given bytes as they come and answers the messages that are complete;
 import struct
 from typing import Protocol
 
-from kubette.etcd import raft_codec
+from kubette.etcd.storage import raft_codec
 from kubette.raft.messages import Message, MessageType
 
 MAX_MESSAGE_BYTES = 512 << 20

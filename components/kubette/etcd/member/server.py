@@ -10,19 +10,21 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
-from kubette.etcd import membership, passwords, raft_codec, v2_apply
-from kubette.etcd.apply import Applier, State
-from kubette.etcd.callers import Callers
-from kubette.etcd.departure import Departure
-from kubette.etcd.disk import SYSTEM_DISK, Disk
-from kubette.etcd.lease_keeper import LeaseKeeper
-from kubette.etcd.limits import Limits
-from kubette.etcd.linearizable_reads import LinearizableReads
-from kubette.etcd.log_requests import request_of
-from kubette.etcd.measures import Measures
-from kubette.etcd.proposals import Proposals
-from kubette.etcd.raft_loop import RaftLoop
-from kubette.etcd.snapshots import Snapshots
+from kubette.etcd.member import passwords
+from kubette.etcd.member.callers import Callers
+from kubette.etcd.member.departure import Departure
+from kubette.etcd.member.lease_keeper import LeaseKeeper
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.linearizable_reads import LinearizableReads
+from kubette.etcd.member.measures import Measures
+from kubette.etcd.member.proposals import Proposals
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.member.snapshots import Snapshots
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.apply import Applier, State
+from kubette.etcd.storage import raft_codec
+from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError

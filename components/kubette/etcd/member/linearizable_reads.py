@@ -4,8 +4,8 @@ import asyncio
 import heapq
 from collections.abc import Callable, Sequence
 
-from kubette.etcd.apply import State
-from kubette.etcd.measures import Measures
+from kubette.etcd.member.measures import Measures
+from kubette.etcd.state.apply import State
 from kubette.etcd_api import errors
 from kubette.raft.messages import ReadState
 from kubette.stdx.clock import Clock

@@ -26,8 +26,8 @@ import google_crc32c
 from google.protobuf.message import DecodeError
 
 from kubette.component_base import logs
-from kubette.etcd import raft_codec
-from kubette.etcd.disk import SYSTEM_DISK, Disk
+from kubette.etcd.storage import raft_codec
+from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd_api.raft_pb2 import Entry as EntryMessage
 from kubette.etcd_api.raft_pb2 import HardState as HardStateMessage
 from kubette.etcd_api.wal_pb2 import Record, Snapshot

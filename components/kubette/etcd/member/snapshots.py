@@ -5,13 +5,14 @@ import errno
 from pathlib import Path
 
 from kubette.component_base import logs
-from kubette.etcd import snapshotter, v2_apply
-from kubette.etcd.apply import State, empty_state
-from kubette.etcd.departure import Departure
-from kubette.etcd.disk import Disk
-from kubette.etcd.limits import Limits
-from kubette.etcd.measures import Measures
-from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd.member.departure import Departure
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.measures import Measures
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.apply import State, empty_state
+from kubette.etcd.storage import snapshotter
+from kubette.etcd.storage.disk import Disk
 from kubette.raft.messages import Snapshot
 from kubette.stdx.clock import Clock
 

@@ -16,12 +16,13 @@ import google_crc32c
 from google.protobuf.message import DecodeError
 
 from kubette.component_base import logs
-from kubette.etcd import bbolt, membership, raft_codec, storage_version, v2_apply
-from kubette.etcd.apply import State
-from kubette.etcd.disk import SYSTEM_DISK, Disk
-from kubette.etcd.membership import Member
 from kubette.etcd.mvcc import revision
-from kubette.etcd.v2_store import V2Store
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.apply import State
+from kubette.etcd.state.membership import Member
+from kubette.etcd.state.v2_store import V2Store
+from kubette.etcd.storage import bbolt, raft_codec, storage_version
+from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.lease_pb2 import Lease as LeaseMessage
 from kubette.etcd_api.raft_pb2 import Snapshot as SnapshotMessage

@@ -5,8 +5,8 @@ import json
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from kubette.etcd.membership import Member, Membership
-from kubette.etcd.v2_store import Event, Node, V2Error, V2Store
+from kubette.etcd.state.membership import Member, Membership
+from kubette.etcd.state.v2_store import Event, Node, V2Error, V2Store
 from kubette.etcd_api.metadata_pb2 import Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.messages import ConfChange, ConfChangeType

@@ -12,7 +12,7 @@ from itertools import takewhile
 from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
-from kubette.etcd.wal import Wal
+from kubette.etcd.storage.wal import Wal
 from kubette.raft.member import Role
 from kubette.raft.messages import Entry, EntryType, HardState, Message, MessageType, ProposalDropped, ReadState, Snapshot
 from kubette.raft.node import Node

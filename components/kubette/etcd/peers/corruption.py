@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.etcd import peer_http
-from kubette.etcd.server import Server
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers import peer_http
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 

@@ -3,7 +3,7 @@
 from google.protobuf.message import DecodeError
 
 from kubette.component_base.run import StartupError
-from kubette.etcd import v2_apply
+from kubette.etcd.state import v2_apply
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 

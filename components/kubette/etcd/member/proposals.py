@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 
 from google.protobuf.message import Message
 
-from kubette.etcd.apply import NOSPACE, State
-from kubette.etcd.auth import NEVER_OLD, ROOT, Caller
-from kubette.etcd.callers import Callers
-from kubette.etcd.limits import Limits
-from kubette.etcd.raft_loop import RaftLoop
+from kubette.etcd.member.callers import Callers
+from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
+from kubette.etcd.state.apply import NOSPACE, State
+from kubette.etcd.state.auth import NEVER_OLD, ROOT, Caller
 from kubette.etcd.wire import bytes_field, int_field, varint
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError

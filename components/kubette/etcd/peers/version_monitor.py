@@ -11,10 +11,12 @@ import ssl
 from collections.abc import Awaitable, Callable
 
 from kubette.component_base import logs
-from kubette.etcd import peer_http, v2_apply, version
-from kubette.etcd.log_requests import request_of
-from kubette.etcd.membership import Member
-from kubette.etcd.server import Server
+from kubette.etcd import version
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers import peer_http
+from kubette.etcd.state import v2_apply
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.errors import RpcError
 from kubette.raft.messages import EntryType
 

@@ -6,7 +6,7 @@ A member that has just come back may be gone again at once, so one counts as the
 
 from collections.abc import Callable, Sequence
 
-from kubette.etcd.membership import Member, MembershipError
+from kubette.etcd.state.membership import Member, MembershipError
 
 HEALTH_INTERVAL_S = 5.0
 

@@ -17,10 +17,11 @@ from pathlib import Path
 import google_crc32c
 from google.protobuf.message import DecodeError
 
-from kubette.etcd import bbolt, disk, membership, snapshotter, storage_version, v2_apply, wal
 from kubette.etcd.mvcc import revision
 from kubette.etcd.mvcc.store import Store
-from kubette.etcd.v2_store import V2Store
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.v2_store import V2Store
+from kubette.etcd.storage import bbolt, disk, snapshotter, storage_version, wal
 from kubette.etcd_api import kv_pb2, raft_pb2
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot

@@ -12,12 +12,10 @@ from collections.abc import Callable
 
 from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram
-from kubette.etcd import raft_codec, snapshotter
-from kubette.etcd.peer import Caller, Peer
-from kubette.etcd.peer_http import read_answer
-from kubette.etcd.rim.http1 import BODY_TIMEOUT_S, BadRequest, ChunkedBody, Request, Response
-from kubette.etcd.server import Server
-from kubette.etcd.snapshot_transfer import (
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers.peer import Caller, Peer
+from kubette.etcd.peers.peer_http import read_answer
+from kubette.etcd.peers.snapshot_transfer import (
     CHUNK_BYTES,
     KEPT_S,
     OFFSET_HEADER,
@@ -28,6 +26,8 @@ from kubette.etcd.snapshot_transfer import (
     Outgoing,
     make_durable,
 )
+from kubette.etcd.rim.http1 import BODY_TIMEOUT_S, BadRequest, ChunkedBody, Request, Response
+from kubette.etcd.storage import raft_codec, snapshotter
 from kubette.raft.messages import Message, MessageType
 
 log = logs.logger(__name__)

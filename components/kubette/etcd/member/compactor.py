@@ -4,8 +4,8 @@ import asyncio
 from collections import deque
 
 from kubette.component_base import logs
-from kubette.etcd.config import Config
-from kubette.etcd.server import Server
+from kubette.etcd.member.server import Server
+from kubette.etcd.options.config import Config
 from kubette.etcd.services.kv import COMPACTION
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError

@@ -17,15 +17,18 @@ from collections.abc import AsyncIterator, Sequence
 
 from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram
-from kubette.etcd import membership, peer_errors, peer_http, peer_snapshots, peer_streams, raft_codec, version
-from kubette.etcd.append_traffic import AppendTraffic
-from kubette.etcd.membership import Member
-from kubette.etcd.peer import Caller, Outlet, Peer
-from kubette.etcd.peer_snapshots import PeerSnapshots
+from kubette.etcd import version
+from kubette.etcd.member.server import Server
+from kubette.etcd.peers import peer_errors, peer_http, peer_snapshots, peer_streams
+from kubette.etcd.peers.append_traffic import AppendTraffic
+from kubette.etcd.peers.peer import Caller, Outlet, Peer
+from kubette.etcd.peers.peer_snapshots import PeerSnapshots
+from kubette.etcd.peers.snapshot_transfer import TRANSFER_HEADER, Arrivals
+from kubette.etcd.peers.version_monitor import VersionMonitor
 from kubette.etcd.rim.http1 import BadRequest, Request, Response
-from kubette.etcd.server import Server
-from kubette.etcd.snapshot_transfer import TRANSFER_HEADER, Arrivals
-from kubette.etcd.version_monitor import VersionMonitor
+from kubette.etcd.state import membership
+from kubette.etcd.state.membership import Member
+from kubette.etcd.storage import raft_codec
 from kubette.raft.messages import NO_NODE, Message, MessageType
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope

@@ -6,7 +6,7 @@ from typing import Any
 
 from kubette.component_base import tls_names
 from kubette.component_base.flags import FlagError, parse_bool, parse_duration
-from kubette.etcd import flag_table
+from kubette.etcd.options import flag_table
 
 DEFAULT_QUOTA_BYTES = 2 << 30
 MAX_ELECTION_MS = 50000

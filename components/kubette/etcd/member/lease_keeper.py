@@ -3,8 +3,8 @@
 import asyncio
 
 from kubette.component_base import logs
-from kubette.etcd.apply import State
-from kubette.etcd.proposals import Proposals, unawaited
+from kubette.etcd.member.proposals import Proposals, unawaited
+from kubette.etcd.state.apply import State
 from kubette.etcd.wire import int_field
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request

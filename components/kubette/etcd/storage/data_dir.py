@@ -6,7 +6,7 @@ from pathlib import Path
 
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.etcd.disk import SYSTEM_DISK
+from kubette.etcd.storage.disk import SYSTEM_DISK
 
 log = logs.logger(__name__)
 MODE = 0o700

@@ -6,12 +6,13 @@ The log gets entries that remove everyone else, committed by decree; applying th
 from pathlib import Path
 
 from kubette.component_base import logs
-from kubette.etcd import membership, raft_codec, snapshotter, v2_apply, wal
-from kubette.etcd.apply import State
-from kubette.etcd.disk import Disk
-from kubette.etcd.log_requests import request_of
-from kubette.etcd.membership import Member, Membership
-from kubette.etcd.v2_store import Node
+from kubette.etcd.state import membership, v2_apply
+from kubette.etcd.state.apply import State
+from kubette.etcd.state.membership import Member, Membership
+from kubette.etcd.state.v2_store import Node
+from kubette.etcd.storage import raft_codec, snapshotter, wal
+from kubette.etcd.storage.disk import Disk
+from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api import raft_pb2
 from kubette.raft.log import RaftLog
 from kubette.raft.messages import ConfChangeType, ConfState, Entry, EntryType, HardState, Snapshot

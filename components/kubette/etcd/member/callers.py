@@ -5,9 +5,9 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 
-from kubette.etcd.apply import State
-from kubette.etcd.auth import READ, Caller
-from kubette.etcd.jwt_tokens import JwtTokens
+from kubette.etcd.member.jwt_tokens import JwtTokens
+from kubette.etcd.state.apply import State
+from kubette.etcd.state.auth import READ, Caller
 from kubette.etcd_api import errors
 from kubette.stdx.clock import Clock
 

@@ -1,0 +1,1 @@
+"""A running member: the server, its parts, and the loop that drives Raft."""
