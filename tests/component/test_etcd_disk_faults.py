@@ -46,7 +46,7 @@ async def value_of(url: str, key: bytes) -> bytes | None:
 
 
 @pytest.mark.parametrize(("call", "number"), [("fdatasync", "EIO"), ("pwrite", "ENOSPC"), ("pwrite", "EIO")])
-async def test_f35_a_log_that_cannot_be_written_ends_the_process_at_once(call: str, number: str, tmp_path: Path) -> None:
+async def test_a_log_that_cannot_be_written_ends_the_process_at_once(call: str, number: str, tmp_path: Path) -> None:
     """The call works again afterwards, and must not be made."""
     ports = free_ports(2)
     member = faulty(tmp_path, ports, f"error:{call}:{number}")
@@ -67,7 +67,7 @@ async def test_f35_a_log_that_cannot_be_written_ends_the_process_at_once(call: s
         assert await put(again.url, b"after", b"3")
 
 
-async def test_f35_a_snapshot_that_cannot_be_synced_ends_the_process(tmp_path: Path) -> None:
+async def test_a_snapshot_that_cannot_be_synced_ends_the_process(tmp_path: Path) -> None:
     ports = free_ports(2)
     member = faulty(tmp_path, ports, "error:fsync:EIO", more=("--snapshot-count=10",))
     try:
@@ -89,7 +89,7 @@ SINGLE += ("log cut", "snap purge", "compaction", "defragment", "lease revoke", 
 PLACES = [f"{when} {name}" for name in SINGLE for when in ("before", "after")] + [f"os.{call}" for call in faulty_etcd.DISK_CALLS]
 
 
-async def test_f02_f07_f26_f27_a_power_cut_at_any_step_loses_nothing_that_was_acknowledged(tmp_path: Path, is_long: bool) -> None:
+async def test_a_power_cut_at_any_step_loses_nothing_that_was_acknowledged(tmp_path: Path, is_long: bool) -> None:
     """On one member: each life goes on with what the one before left, and ends at another step; what was not synced is gone then, or some of it is."""
     for seed in range(20 if is_long else 1):
         directory = tmp_path / str(seed)
@@ -123,7 +123,7 @@ async def _lives(tmp_path: Path, seed: int) -> None:
 
 
 @pytest.mark.flag("unsafe-no-fsync")
-async def test_f02_what_is_not_synced_is_lost_by_a_power_cut(tmp_path: Path) -> None:
+async def test_what_is_not_synced_is_lost_by_a_power_cut(tmp_path: Path) -> None:
     """The other side of it: with `--unsafe-no-fsync` the same cut does take what was acknowledged."""
     ports = free_ports(2)
     member = faulty(tmp_path, ports, f"power:{tmp_path / 'lost'}:all", "kill:after answer:20", more=("--unsafe-no-fsync",))
@@ -188,7 +188,7 @@ async def _work(url: str, acked: dict[bytes, set[bytes]], compacted: dict[bool, 
 
 @pytest.mark.root
 @pytest.mark.needs("unshare", "nsenter")
-def test_f33_a_full_disk_loses_nothing_and_ends_when_there_is_space(tmp_path: Path) -> None:
+def test_a_full_disk_loses_nothing_and_ends_when_there_is_space(tmp_path: Path) -> None:
     """A snapshot that has no room leaves the log in charge; a log that has none ends the process; with space all of it comes back."""
     ports, data = free_ports(2), tmp_path / "data"
     data.mkdir(mode=0o700)
@@ -291,13 +291,13 @@ def test_another_users_directory_is_refused(tmp_path: Path) -> None:
 # One member of three
 
 
-async def test_f33_f35_f36_f37_a_member_whose_disk_fails_falls_out_alone(tmp_path: Path, is_long: bool) -> None:
+async def test_a_member_whose_disk_fails_falls_out_alone(tmp_path: Path, is_long: bool) -> None:
     """The others go on, nothing acknowledged is lost, and it comes back: unless its files are corrupt, which it says instead."""
     rng = random.Random(33)
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
             await clients.wait_acked(20)
-            # F33 and F35: the log cannot be written or synced, once; on a follower, and on the leader.
+            # The log cannot be written or synced, once; on a follower, and on the leader.
             cases = [("pwrite", "ENOSPC", False), ("fdatasync", "EIO", True), ("pwrite", "ENOSPC", True), ("fdatasync", "EIO", False)]
             for call, number, is_leader in cases if is_long else cases[:2]:
                 leader = await cluster.wait_leader()
@@ -313,7 +313,7 @@ async def test_f33_f35_f36_f37_a_member_whose_disk_fails_falls_out_alone(tmp_pat
                 cluster.start(victim)
                 await cluster.wait_serving([victim])
             victim = ((await cluster.wait_leader()) + 1) % 3
-            # F36: the last record is torn, of what it died on before it could be synced: nothing was promised on it.
+            # The last record is torn, of what it died on before it could be synced: nothing was promised on it.
             for _ in range(20 if is_long else 3):
                 await cluster.restart(victim, faults=("kill:before log fsync:5",))
                 cluster.arm(victim)
@@ -326,7 +326,7 @@ async def test_f33_f35_f36_f37_a_member_whose_disk_fails_falls_out_alone(tmp_pat
                 await cluster.wait_serving([victim])
                 assert "Repaired the log's torn tail" in member.log
                 assert last.with_name(last.name + ".broken").exists()
-            # F37: a bit of an older record is not what it was.
+            # A bit of an older record is not what it was.
             cluster.kill(victim)
             last, records = _records(cluster, victim)
             start, end = records[len(records) // 2]

@@ -1,4 +1,4 @@
-"""RELIABILITY F19, F20, F23, F24, F25, F28, F30 by process: watches, leases, transactions, backups and clocks, while members die and revisions are compacted away."""
+"""Watches, leases, transactions, backups and clocks, while members die and revisions are compacted away."""
 
 import asyncio
 import contextlib
@@ -65,7 +65,7 @@ class _Writer:
         return revision
 
 
-async def test_f19_watches_that_begin_anywhere_around_compactions_show_everything_or_say_that_they_cannot(tmp_path: Path, is_long: bool) -> None:
+async def test_watches_that_begin_anywhere_around_compactions_show_everything_or_say_that_they_cannot(tmp_path: Path, is_long: bool) -> None:
     """They begin at revisions 100 before to 100 after the newest, also at the very one that is compacted."""
     rng = random.Random(19)
     # One leader for the writer, who has to hear the revision of all it wrote.
@@ -104,7 +104,7 @@ async def test_f19_watches_that_begin_anywhere_around_compactions_show_everythin
         cluster.logs_are_clean()
 
 
-async def test_f20_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Path, is_long: bool) -> None:
+async def test_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Path, is_long: bool) -> None:
     """Every 10 ms, while leaders die; the watches go on at other members."""
     async with Cluster(tmp_path, 3, "--watch-progress-notify-interval=10ms") as cluster, contextlib.AsyncExitStack() as stack:
         watchers = [await stack.enter_async_context(Watcher(cluster.urls, b"r", b"s", seed=number)) for number in range(20 if is_long else 6)]
@@ -130,7 +130,7 @@ async def test_f20_bookmarks_promise_nothing_that_is_still_to_come(tmp_path: Pat
 # Leases
 
 
-async def test_f23_f24_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long: bool) -> None:
+async def test_leases_outlive_their_leader_and_end_once(tmp_path: Path, is_long: bool) -> None:
     """No key goes before its time, whoever leads; all of a lease's keys go in one revision; a client that slept too long hears that its lease is gone."""
     ttl, leases, keys = (5, 1000, 10) if is_long else (3, 20, 10)
     clock = asyncio.get_running_loop().time
@@ -138,7 +138,7 @@ async def test_f23_f24_leases_outlive_their_leader_and_end_once(tmp_path: Path, 
         leader = await cluster.wait_leader()
         followers = [index for index in range(3) if index != leader]
         async with Watcher([cluster.url(index) for index in followers], b"l", b"m") as watcher, Calls(cluster.url(followers[0])) as calls:
-            # F24: a client that keeps its lease alive, is stopped for longer than that, and goes on.
+            # A client that keeps its lease alive, is stopped for longer than that, and goes on.
             lease = await insist(calls.grant, 2)
             created = (await insist(calls.put, b"lock", b"held", lease)).header.revision
             words = [*etcd.program(OURS, "etcdctl"), f"--endpoints={cluster.url(followers[0])}", "lease", "keep-alive", f"{lease:x}"]
@@ -169,7 +169,7 @@ async def test_f23_f24_leases_outlive_their_leader_and_end_once(tmp_path: Path, 
             assert await calls.keep_alive(lease) == 0
             with pytest.raises(CallError, match="requested lease not found"):
                 await insist(calls.revoke, lease)
-            # F23: the leader dies before the leases end.
+            # The leader dies before the leases end.
             began = clock()
             await asyncio.gather(*(_hang(calls, ttl, [b"l%d-%d" % (number, key) for key in range(keys)]) for number in range(leases)))
             await asyncio.sleep(max(0.0, began + ttl - 1 - clock()))  # what makes the moment interesting
@@ -186,7 +186,7 @@ async def test_f23_f24_leases_outlive_their_leader_and_end_once(tmp_path: Path, 
                 return count == leases * keys
 
             await watcher.wait_for(gone)
-            # A new leader does not know when they were renewed, and gives them their whole time (INV-L1).
+            # A new leader does not know when they were renewed, and gives them their whole time.
             assert first_gone[0] >= (killed if in_time else began) + ttl
             ended = [event for event in watcher.record.events() if event.value is None and event.key != b"lock"]
             by_lease: dict[bytes, set[int]] = {}
@@ -215,7 +215,7 @@ async def _hang(calls: Calls, ttl: int, keys: list[bytes]) -> None:
 # Transactions
 
 
-async def test_f25_money_is_neither_lost_nor_made_while_members_die(tmp_path: Path, is_long: bool) -> None:
+async def test_money_is_neither_lost_nor_made_while_members_die(tmp_path: Path, is_long: bool) -> None:
     rng = random.Random(25)
     async with Cluster(tmp_path, 3) as cluster:
         async with Bank(cluster.urls, 8) as bank:
@@ -234,7 +234,7 @@ async def test_f25_money_is_neither_lost_nor_made_while_members_die(tmp_path: Pa
 # Backups
 
 
-async def test_f28_a_backup_taken_under_load_is_the_state_at_its_revision_and_a_cluster_of_its_own(tmp_path: Path) -> None:
+async def test_a_backup_taken_under_load_is_the_state_at_its_revision_and_a_cluster_of_its_own(tmp_path: Path) -> None:
     backup = tmp_path / "backup.db"
     (tmp_path / "old").mkdir()
     async with Cluster(tmp_path / "old", 3) as cluster:
@@ -304,7 +304,7 @@ async def _cluster_id(cluster: Cluster) -> int:
 # Clocks
 
 
-async def test_f30_jumps_of_the_wall_clock_move_nothing(tmp_path: Path, is_long: bool) -> None:
+async def test_jumps_of_the_wall_clock_move_nothing(tmp_path: Path, is_long: bool) -> None:
     """An hour ahead, an hour back, to and fro; on one, two, all members: no election, no lease lost."""
 
     def clock_of(index: int) -> Path:

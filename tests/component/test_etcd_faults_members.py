@@ -1,4 +1,4 @@
-"""RELIABILITY F01, F03, F05, F06, F08, F09, F11, F13, F15, F17, F18, F29 by process: members die, stop, are cut off; what every client saw has one order, and all members end with the same keys."""
+"""Members die, stop, are cut off; what every client saw has one order, and all members end with the same keys."""
 
 import asyncio
 import contextlib
@@ -35,7 +35,7 @@ async def check(cluster: Cluster, clients: Clients) -> None:
     cluster.logs_are_clean()
 
 
-async def test_f01_the_leader_dies_under_eight_clients(tmp_path: Path) -> None:
+async def test_the_leader_dies_under_eight_clients(tmp_path: Path) -> None:
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 8) as clients:
             await clients.wait_acked(50)
@@ -68,7 +68,7 @@ async def test_a_leader_that_is_told_to_end_leaves_its_office_first(tmp_path: Pa
         await check(cluster, clients)
 
 
-async def test_f03_all_members_die_at_once(tmp_path: Path, is_long: bool) -> None:
+async def test_all_members_die_at_once(tmp_path: Path, is_long: bool) -> None:
     rng = random.Random(3)
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
@@ -89,7 +89,7 @@ async def test_f03_all_members_die_at_once(tmp_path: Path, is_long: bool) -> Non
         await check(cluster, clients)
 
 
-async def test_f05_a_paused_leader_answers_nothing_from_memory(tmp_path: Path, is_long: bool) -> None:
+async def test_a_paused_leader_answers_nothing_from_memory(tmp_path: Path, is_long: bool) -> None:
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
             for pause in (0.5, 1, 3, *((10,) if is_long else ())) * (20 if is_long else 1):
@@ -134,7 +134,7 @@ async def _read(calls: Calls, key: bytes) -> bytes:
                 await asyncio.sleep(LOOK_S)
 
 
-async def test_f06_a_paused_follower_reads_nothing_old(tmp_path: Path) -> None:
+async def test_a_paused_follower_reads_nothing_old(tmp_path: Path) -> None:
     async with Cluster(tmp_path, 3) as cluster:
         leader = await cluster.wait_leader()
         follower, other = (index for index in range(3) if index != leader)
@@ -152,7 +152,7 @@ async def test_f06_a_paused_follower_reads_nothing_old(tmp_path: Path) -> None:
         await check(cluster, clients)
 
 
-async def test_f08_a_leader_alone_acknowledges_nothing(tmp_path: Path, is_long: bool) -> None:
+async def test_a_leader_alone_acknowledges_nothing(tmp_path: Path, is_long: bool) -> None:
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
             for _ in range(50 if is_long else 2):
@@ -172,13 +172,13 @@ async def test_f08_a_leader_alone_acknowledges_nothing(tmp_path: Path, is_long: 
 
 
 async def _wait_without_leader(cluster: Cluster, index: int) -> None:
-    """Until a member that was the leader has stepped down (INV-R11)."""
+    """Until a member that was the leader has stepped down."""
     async with asyncio.timeout(WAIT_S):
         while (status := await cluster.status(index)) is None or status.leader:  # noqa: ASYNC110  # another process's state
             await asyncio.sleep(LOOK_S)
 
 
-async def test_f09_a_leader_that_hears_nobody_steps_down(tmp_path: Path) -> None:
+async def test_a_leader_that_hears_nobody_steps_down(tmp_path: Path) -> None:
     """One way only: it can still send, and its heartbeats must not keep the others quiet for ever."""
     async with Cluster(tmp_path, 3) as cluster:
         async with Clients(cluster.urls, 6) as clients:
@@ -195,8 +195,8 @@ async def test_f09_a_leader_that_hears_nobody_steps_down(tmp_path: Path) -> None
         await check(cluster, clients)
 
 
-async def test_f11_a_follower_that_was_cut_off_disturbs_nobody(tmp_path: Path, is_long: bool) -> None:
-    """Pre-vote: the term is what it was, and no write fails when it comes back (INV-R10)."""
+async def test_a_follower_that_was_cut_off_disturbs_nobody(tmp_path: Path, is_long: bool) -> None:
+    """Pre-vote: the term is what it was, and no write fails when it comes back."""
     async with Cluster(tmp_path, 3, ONE_LEADER) as cluster:
         leader = await cluster.wait_leader()
         follower, other = (index for index in range(3) if index != leader)
@@ -255,7 +255,7 @@ SENDING = "before snapshot send"
 
 
 @pytest.mark.flag("snapshot-catchup-entries")
-async def test_f13_f07_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path, is_long: bool) -> None:
+async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path, is_long: bool) -> None:
     """The follower was away for longer than the log reaches back; more snapshots are taken meanwhile. Death in the middle of the transfer, and at each step of it."""
     values, count = (1 << 20, 64) if is_long else (50_000, 40)
     rng = random.Random(13)
@@ -418,7 +418,7 @@ async def _transferring(link: Link, size: int, is_over: Callable[[], object] = l
             await asyncio.sleep(LOOK_S)
 
 
-async def test_f15_connections_that_are_reset_inside_a_message(tmp_path: Path, is_long: bool) -> None:
+async def test_connections_that_are_reset_inside_a_message(tmp_path: Path, is_long: bool) -> None:
     """After each number of bytes: nothing half is accepted, and the link is there again."""
     async with Cluster(tmp_path, 3, ONE_LEADER) as cluster:
         leader = await cluster.wait_leader()
@@ -440,7 +440,7 @@ async def test_f15_connections_that_are_reset_inside_a_message(tmp_path: Path, i
         await check(cluster, clients)
 
 
-async def test_f17_f18_who_does_not_belong_to_the_cluster_is_kept_out(tmp_path: Path) -> None:
+async def test_who_does_not_belong_to_the_cluster_is_kept_out(tmp_path: Path) -> None:
     """A removed member with its old data, a member that has lost its data, one of another cluster: each is refused, and nothing changes."""
     async with Cluster(tmp_path, 3, ONE_LEADER) as cluster:
         leader = await cluster.wait_leader()
@@ -486,7 +486,7 @@ async def test_f17_f18_who_does_not_belong_to_the_cluster_is_kept_out(tmp_path: 
         await check(cluster, clients)
 
 
-async def test_f29_without_a_majority_nothing_is_written_and_old_values_can_be_read(tmp_path: Path) -> None:
+async def test_without_a_majority_nothing_is_written_and_old_values_can_be_read(tmp_path: Path) -> None:
     async with Cluster(tmp_path, 5) as cluster:
         async with Clients(cluster.urls, 5) as clients:
             await clients.wait_acked(50)

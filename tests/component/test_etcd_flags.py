@@ -542,8 +542,8 @@ async def test_tokens_and_passwords_are_as_the_flags_say(changed: Changed) -> No
 
 @flag("quota-backend-bytes")
 @pytest.mark.needs("etcdctl")
-async def test_f34_a_full_quota_stops_writes_until_there_is_space(tmp_path: Path) -> None:
-    """INV-Q1, by the real etcdctl's eyes."""
+async def test_a_full_quota_stops_writes_until_there_is_space(tmp_path: Path) -> None:
+    """By the real etcdctl's eyes."""
 
     def ctl(*words: str) -> etcd.Done:
         return etcd.run(etcd.REAL, [f"--endpoints={member.url}", *words])

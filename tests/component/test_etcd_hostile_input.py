@@ -1,4 +1,4 @@
-"""RELIABILITY S53-S61: what strangers, wrong certificates, oversized and malformed requests get on the client port and the peer port."""
+"""What strangers, wrong certificates, oversized and malformed requests get on the client port and the peer port."""
 
 import asyncio
 import json
@@ -39,7 +39,7 @@ def put(key: bytes, value: bytes = b"v") -> pb.RequestOp:
     return pb.RequestOp(request_put=pb.PutRequest(key=key, value=value))
 
 
-S54 = [
+REFUSED = [
     ("KV/Put", pb.PutRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/Range", pb.RangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/DeleteRange", pb.DeleteRangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
@@ -59,19 +59,19 @@ S54 = [
 
 
 async def test_requests_that_cannot_be_are_refused_in_upstreams_words(member: Member) -> None:
-    """S54, and S55's request of 1.5 MiB and a byte."""
+    """Also a request of 1.5 MiB and a byte."""
     async with Calls(member.url) as calls:
         for _ in range(3):
             revision = (await calls.put(b"compacted", b"1")).header.revision
         await calls.compact(revision)
-        for method, request, code, text in S54:
+        for method, request, code, text in REFUSED:
             with pytest.raises(CallError) as caught:
                 await calls.raw(method, request.SerializeToString())
             assert (caught.value.code(), caught.value.details()) == (code, text), method
 
 
 async def test_a_message_beyond_what_grpc_takes_is_refused_before_it_is_collected(member: Member) -> None:
-    """S55: 2 MiB and a byte, and a frame that claims to be 1 GiB."""
+    """2 MiB and a byte, and a frame that claims to be 1 GiB."""
     async with Calls(member.url) as calls:
         with pytest.raises(CallError) as caught:
             await calls.raw("KV/Put", bytes((2 << 20) + 1))
@@ -114,7 +114,6 @@ MALFORMED = {
 
 
 async def test_malformed_protobuf_gets_an_error_and_unknown_fields_get_an_answer(member: Member) -> None:
-    """S59."""
     async with Calls(member.url) as calls:
         for what, body in MALFORMED.items():
             for method in ("KV/Put", "KV/Range", "KV/Txn", "Lease/LeaseGrant", "Cluster/MemberAdd", "Auth/UserAdd", "Maintenance/Alarm"):
@@ -177,7 +176,7 @@ VALID = [
 
 
 async def test_random_mutations_of_valid_requests_end_no_process(member: Member) -> None:
-    """S59: each is answered, with success or an error; and the member goes on."""
+    """Each is answered, with success or an error; and the member goes on."""
     rng = random.Random(59)
     async with Calls(member.url) as calls:
 
@@ -255,7 +254,6 @@ async def peer_request(
 
 
 async def test_the_peer_port_answers_as_upstream(member: Member) -> None:
-    """S57"""
     async with Calls(member.url) as calls:
         header = (await calls.get(b"x")).header
     cluster, own = f"{header.cluster_id:x}", f"{header.member_id:x}"
@@ -310,7 +308,7 @@ REFUSED: list[tuple[str, str, dict[str, str]]] = [
 
 @pytest.mark.needs("etcd")
 async def test_the_peer_port_refuses_in_the_real_ones_words(member: Member, tmp_path: Path) -> None:
-    """S57: strangers, other clusters, other releases, wrong methods and paths."""
+    """Strangers, other clusters, other releases, wrong methods and paths."""
     with etcd.serving(REAL, tmp_path / "data", free_ports(2)) as real:
         told: list[list[tuple[int, str]]] = []
         for each in (member, real):
@@ -325,7 +323,7 @@ async def test_the_peer_port_refuses_in_the_real_ones_words(member: Member, tmp_
 
 
 async def test_a_removed_member_is_told_so_on_the_peer_port(member: Member) -> None:
-    """S57: 410 on every path of Raft's."""
+    """410 on every path of Raft's."""
     async with Calls(member.url) as calls:
         removed = await calls.add_learner("http://127.0.0.1:1")
         await calls.remove(removed)
@@ -403,7 +401,7 @@ def _reaches(address: str, context: ssl.SSLContext | None, request: bytes) -> bo
 
 
 def test_only_certificates_of_the_right_authority_get_in(secured: tuple[str, str, pki.Authority, pki.Authority]) -> None:
-    """S53 on the client port, S58 on the peer port: plain text, no certificate, another authority's, a kubelet's."""
+    """On the client port and on the peer port: plain text, no certificate, another authority's, a kubelet's."""
     client, peer, ours, kubelets = secured
     request = b"GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
     for port in (client, peer):
@@ -422,7 +420,7 @@ def test_only_certificates_of_the_right_authority_get_in(secured: tuple[str, str
 
 
 def test_a_production_start_cannot_be_armed(member: Member) -> None:
-    """S58: faults live in the tests' own program; etcd has no flag, no variable and no socket for them."""
+    """Faults live in the tests' own program; etcd has no flag, no variable and no socket for them."""
     done = etcd.run(OURS, ["kill:before apply:1", "--"], name="etcd")
     assert done.code == 1
     assert "'kill:before apply:1' is not a valid flag" in done.stderr

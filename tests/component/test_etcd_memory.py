@@ -1,4 +1,4 @@
-"""Memory stays bounded, whoever does not read: a watcher, a client that asks, a member. Each has an outcome that is defined, and nobody else notices (INV-W8, INV-R13)."""
+"""Memory stays bounded, whoever does not read: a watcher, a client that asks, a member. Each has an outcome that is defined, and nobody else notices."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Pure: what a watch showed, against what happened: INV-W1 to INV-W7 of the reliability document.
+"""Pure: what a watch showed, against what happened: order, uniqueness, completeness, atomicity, resumption, bookmarks and previous values.
 
 A record is what one client saw of one range of keys: segments, one for each time it (re)connected, with the revision that it asked to begin at. What happened is
 known from elsewhere: from reads of every revision, or from the answers that a lone writer got.
@@ -81,11 +81,11 @@ def check(history: History, record: Record) -> list[str]:
     events = record.events()
     for one, following in itertools.pairwise(events):
         if following.revision < one.revision:
-            wrong.append(f"W1: revision {following.revision} after {one.revision}")
+            wrong.append(f"watch order: revision {following.revision} after {one.revision}")
     seen: set[tuple[int, bytes]] = set()
     for event in events:
         if (event.revision, event.key) in seen:
-            wrong.append(f"W2: {event.key!r} at revision {event.revision} twice")
+            wrong.append(f"watch uniqueness: {event.key!r} at revision {event.revision} twice")
         seen.add((event.revision, event.key))
     wrong += _reliable(history, record, events)
     for segment in record.segments:
@@ -115,13 +115,15 @@ def _reliable(history: History, record: Record, events: Sequence[Event]) -> list
     happened = _watched(history, record, record.segments[0].start, events[-1].revision)
     missing = {_identity(each) for each in happened} - {_identity(each) for each in events}
     invented = {_identity(each) for each in events} - {_identity(each) for each in happened}
-    return [f"W3: not shown: {each}" for each in sorted(missing, key=repr)] + [f"W3: did not happen: {each}" for each in sorted(invented, key=repr)]
+    return [f"watch completeness: not shown: {each}" for each in sorted(missing, key=repr)] + [
+        f"watch completeness: did not happen: {each}" for each in sorted(invented, key=repr)
+    ]
 
 
 def _atomic(segment: Segment) -> list[str]:
     with_events = [response for response in segment.responses if response.events]
     return [
-        f"W4: revision {following.events[0].revision} in two responses"
+        f"watch atomicity: revision {following.events[0].revision} in two responses"
         for one, following in itertools.pairwise(with_events)
         if one.events[-1].revision == following.events[0].revision
     ]
@@ -132,11 +134,11 @@ def _bookmarks(segment: Segment) -> list[str]:
     for response in segment.responses:
         for event in response.events:
             if event.revision <= promised:
-                wrong.append(f"W6: revision {event.revision} after a bookmark at {promised}")
+                wrong.append(f"watch bookmarks: revision {event.revision} after a bookmark at {promised}")
             newest = max(newest, event.revision)
         if not response.events:
             if response.revision < newest:
-                wrong.append(f"W6: a bookmark at {response.revision} after an event at {newest}")
+                wrong.append(f"watch bookmarks: a bookmark at {response.revision} after an event at {newest}")
             promised = max(promised, response.revision)
     return wrong
 
@@ -150,7 +152,7 @@ def _resumed(history: History, record: Record) -> list[str]:
             first = min(event.revision for event in events)
             expected = _watched(history, record, max(segment.start, 1), first)
             if first < segment.start or (expected and expected[0].revision != first):
-                wrong.append(f"W5: asked for {segment.start}, got {first}, after {last}")
+                wrong.append(f"watch resumption: asked for {segment.start}, got {first}, after {last}")
             last = events[-1].revision
     return wrong
 
@@ -158,11 +160,13 @@ def _resumed(history: History, record: Record) -> list[str]:
 def _told_right(history: History, record: Record, event: Event) -> list[str]:
     happened = next((each for each in history.get(event.revision, ()) if each.key == event.key), None)
     if happened is None:
-        return []  # W3 has said so
+        return []  # the check of completeness has said so
     wrong = []
     if event.value is not None and (event.create_revision == event.revision) != (happened.create_revision == happened.revision):
-        wrong.append(f"W7: {event.key!r} at revision {event.revision} was created at {happened.create_revision}, said: {event.create_revision}")
+        wrong.append(
+            f"watch history: {event.key!r} at revision {event.revision} was created at {happened.create_revision}, said: {event.create_revision}"
+        )
     is_lost = event.previous is None and event.revision - 1 <= record.compacted
     if record.with_previous and event.previous != happened.previous and not is_lost:
-        wrong.append(f"W7: {event.key!r} at revision {event.revision} was {happened.previous!r} before, said: {event.previous!r}")
+        wrong.append(f"watch history: {event.key!r} at revision {event.revision} was {happened.previous!r} before, said: {event.previous!r}")
     return wrong

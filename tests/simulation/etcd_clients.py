@@ -174,9 +174,9 @@ class KvClient(Client):
         return b"%s.%d" % (self.name.encode(), self.lab.count) + b"." * self.rng.choice((0, 0, 0, 0, 400, 1500))
 
     def done(self, revision: int, floor: int, changed: bool) -> None:
-        """Answers must be at least as new as what was answered before the call (INV-M2), whoever has lost power since (INV-M3)."""
+        """Answers must be at least as new as what was answered before the call, whoever has lost power since."""
         if revision < floor + changed:
-            raise Violation(f"INV-M2: {self.name} got an answer at revision {revision}, {floor} was acknowledged before it asked")
+            raise Violation(f"linearizability: {self.name} got an answer at revision {revision}, {floor} was acknowledged before it asked")
         self.lab.floor = max(self.lab.floor, revision)
 
     async def _recorded(self, key: bytes, kind: str, argument: Any, call: Any) -> None:
@@ -278,7 +278,7 @@ class KvClient(Client):
             puts = [(key, 100) for key in ACCOUNTS]
         else:
             if sum(int(each.value) for each in accounts) != 100 * len(ACCOUNTS):
-                raise Violation(f"INV-M4: the accounts hold {[each.value for each in accounts]}")
+                raise Violation(f"atomic transactions: the accounts hold {[each.value for each in accounts]}")
             one, other = self.rng.sample(list(accounts), 2)
             amount = self.rng.randrange(1, 20)
             compare = [pb.Compare(key=each.key, target=pb.Compare.MOD, mod_revision=each.mod_revision) for each in (one, other)]
@@ -296,7 +296,9 @@ class KvClient(Client):
             await self._range(pb.RangeRequest(key=b"k", range_end=PREFIX_END[b"k"], revision=at))
         except RpcError as error:
             if error.message == errors.FUTURE_REV[1] or (error.message == errors.COMPACTED[1] and self.lab.model.compacted <= at):
-                raise Violation(f"INV-M6: a read at revision {at} is refused ({error.message}), compacted is {self.lab.model.compacted}") from error
+                raise Violation(
+                    f"compaction: a read at revision {at} is refused ({error.message}), compacted is {self.lab.model.compacted}"
+                ) from error
 
     async def compact(self) -> None:
         floor = self.lab.floor
@@ -306,7 +308,7 @@ class KvClient(Client):
             await self.call("KV/Compact", pb.CompactionRequest(revision=at), pb.CompactionResponse)
         except RpcError as error:
             if error.message == errors.FUTURE_REV[1] or (error.message == errors.COMPACTED[1] and self.lab.model.compacted < at):
-                raise Violation(f"INV-M6: a compaction at {at} is refused ({error.message}), compacted is {self.lab.model.compacted}") from error
+                raise Violation(f"compaction: a compaction at {at} is refused ({error.message}), compacted is {self.lab.model.compacted}") from error
             raise
 
 
@@ -367,7 +369,7 @@ class WatchClient(Client):
         at = answer.compact_revision
         self.lab.note(f"{self.name} cancelled, compacted {at}")
         if not self.next_revision < at <= self.lab.model.compacted:
-            raise Violation(f"INV-W5: a watch from {self.next_revision} is cancelled, compacted at {at}; it is {self.lab.model.compacted}")
+            raise Violation(f"watch resumption: a watch from {self.next_revision} is cancelled, compacted at {at}; it is {self.lab.model.compacted}")
         self._begin(at)
 
     def _take(self, segment: Segment, answer: pb.WatchResponse) -> None:
@@ -427,7 +429,7 @@ class LeaseClient(Client):
     def _gone(self, lease_id: int) -> None:
         until = self.lab.model.safe_until[lease_id]
         if self.lab.scheduler.now < until:
-            raise Violation(f"INV-L1: lease {lease_id:x} is said to be gone, it holds until {until:.3f}")
+            raise Violation(f"no early expiry: lease {lease_id:x} is said to be gone, it holds until {until:.3f}")
 
     async def _keep_alive(self, lease_id: int) -> bool:
         asked = self.lab.scheduler.now
@@ -449,7 +451,7 @@ class LeaseClient(Client):
 
 
 class Witness(KvClient):
-    """Sits on a machine and asks its member all the time; one on the other side of a cut writes there (INV-R11: no stale answer)."""
+    """Sits on a machine and asks its member all the time; one on the other side of a cut writes there."""
 
     def __init__(self, lab: Lab, machine: Machine, rng: random.Random, writes: bool) -> None:
         super().__init__(lab, machine.name, rng)

@@ -38,7 +38,7 @@ from simulation.virtual_time import ProcessLoop, Scheduler
 FIRST_LEADER_S = 3.0  # of virtual time until there is one, unless faults prevent it
 LENGTHS_S = (2.0, 3.0, 4.0, 10.0)  # from then on under faults: time for a leader or two more, seldom for a long life
 HOW_OFTEN = (5, 5, 5, 1)
-PROGRESS_S = 15.0  # once all is well, something commits, and everybody has it (INV-R12)
+PROGRESS_S = 15.0  # once all is well, something commits, and everybody has it
 MOST_LEASE_STEPS = 200  # ends and elections until all leases are gone
 HEARTBEAT_S, ELECTION_TICKS = 0.2, 5  # elections as usual, half of the idle talk
 STEP_DOWN_S = 2.4  # two election timeouts, and two ticks
@@ -138,7 +138,7 @@ class EtcdCluster:
     # What is looked at
 
     def started(self, machine: Machine, before: WatchedWal | None) -> None:
-        """`before` is what the last process of this machine had on the disk: it is there again (INV-R7)."""
+        """`before` is what the last process of this machine had on the disk: it is there again."""
         self._by_id[machine.member_id] = machine
         node, state = machine.server.node, machine.server.state
         self.note(f"start {machine.name}: {describe.status(node)} at {state.applied_index}")
@@ -147,31 +147,31 @@ class EtcdCluster:
         if before is not None:
             found, known = (node.raft.term, node.raft.vote), before.state[:2]
             if found < known or (found[0] == known[0] and known[1] and found[1] != known[1]):
-                raise Violation(f"INV-R7: {machine.name} starts with (term, vote) {found}, {known} was on the disk")
+                raise Violation(f"never back: {machine.name} starts with (term, vote) {found}, {known} was on the disk")
             if before.is_settled and node.raft.log.last_index < before.last:
-                raise Violation(f"INV-R7: {machine.name} starts with a log up to {node.raft.log.last_index}, {before.last} was on the disk")
+                raise Violation(f"never back: {machine.name} starts with a log up to {node.raft.log.last_index}, {before.last} was on the disk")
         self.invariants.started(machine.member_id, node.raft.term, node.raft.log.committed, node.raft.log.applied)
         if state.applied_index:
             self.model.check_store(machine.name, state.applied_index, state.store)
         self._checked[machine.name] = state.applied_index
 
     def _check_config(self, machine: Machine, at: int) -> None:
-        """INV-R9: what a member that has just been started, or given a snapshot, at an index takes for the configuration."""
+        """What a member that has just been started, or given a snapshot, at an index takes for the configuration."""
         made = max((index for index in self.invariants.configurations if index <= at), default=None)
         state = machine.server.node.raft.tracker.config.conf_state()
         if at and made is not None and state != self.invariants.configurations[made]:
-            raise Violation(f"INV-R9: {machine.name} is at {state}, not {self.invariants.configurations[made]}")
+            raise Violation(f"membership: {machine.name} is at {state}, not {self.invariants.configurations[made]}")
 
     def sends(self, machine: Machine, message: Message) -> None:
-        """INV-R8: what a message promises is on the disk."""
+        """What a message promises is on the disk."""
         assert machine.wal is not None
         kind, state = message.type, machine.wal.state
         if kind in (MessageType.VOTE, MessageType.VOTE_RESP) and not message.reject:
             if state.term < message.term or (state.term == message.term and not state.vote):
-                raise Violation(f"INV-R8: {describe.message(message)} is sent, {state} is on the disk")
+                raise Violation(f"disk before promise: {describe.message(message)} is sent, {state} is on the disk")
         elif kind is MessageType.APP_RESP and not message.reject and (message.term, message.index) > (state.term, machine.wal.last):
             # Of this term: an answer to a leader whose time is over promises nothing, the next one may have replaced those entries.
-            raise Violation(f"INV-R8: {describe.message(message)} is sent, the log on the disk ends at {machine.wal.last}")
+            raise Violation(f"disk before promise: {describe.message(message)} is sent, the log on the disk ends at {machine.wal.last}")
 
     def applied(self, machine: Machine, entries: Sequence[Entry]) -> None:
         server = machine.server
@@ -196,7 +196,7 @@ class EtcdCluster:
         members = server.state.membership
         voters = tuple(sorted(member.id for member in members.voters()))
         if voters != state.voters:
-            raise Violation(f"INV-R9: {machine.name} knows the voters {voters}, and counts {state.voters}")
+            raise Violation(f"membership: {machine.name} knows the voters {voters}, and counts {state.voters}")
 
     def _add_machine(self, entry: Entry, server: Server) -> None:
         """A member was added: somebody sets its machine up. Unless the change was refused when it was applied."""
@@ -214,7 +214,7 @@ class EtcdCluster:
             self._restart_later(machine)
 
     def takes(self, machine: Machine, message: Message) -> Callable[[], None]:
-        """INV-R10: who hears a leader ignores candidates. To be called when the message has been taken."""
+        """Who hears a leader ignores candidates. To be called when the message has been taken."""
         raft = machine.server.node.raft
         self._heard.setdefault(machine.name, {})[message.from_] = self.scheduler.now
         asks = message.type in (MessageType.PRE_VOTE, MessageType.VOTE) and message.context != CAMPAIGN_TRANSFER and message.term > raft.term
@@ -223,7 +223,7 @@ class EtcdCluster:
         def taken() -> None:
             granted = [each for each in raft.out.messages_after_persist if each.to == message.from_ and not each.reject and each.term == message.term]
             if any(each.type in (MessageType.PRE_VOTE_RESP, MessageType.VOTE_RESP) for each in granted):
-                raise Violation(f"INV-R10: {machine.name} hears a leader, and answers {describe.message(message)} with a vote")
+                raise Violation(f"no disturbing: {machine.name} hears a leader, and answers {describe.message(message)} with a vote")
 
         return taken if asks and hears else _nothing
 
@@ -263,17 +263,17 @@ class EtcdCluster:
             changes = [entry for entry in entries if entry.type is not EntryType.NORMAL]
             if len(changes) > 1 and changes[-1].term == raft.term:
                 raise Violation(
-                    f"INV-R9: leader {machine.name} makes a change of the configuration at {changes[-1].index}, one at {changes[0].index} waits"
+                    f"membership: leader {machine.name} makes a change of the configuration at {changes[-1].index}, one at {changes[0].index} waits"
                 )
         self._check_contact(machine)
-        # INV-R8: it counts itself only for what its own disk has.
+        # It counts itself only for what its own disk has.
         if raft.id in raft.tracker.progress and raft.tracker.progress[raft.id].match > machine.wal.last:
             raise Violation(
-                f"INV-R8: leader {machine.name} counts its log up to {raft.tracker.progress[raft.id].match}, the disk has {machine.wal.last}"
+                f"disk before promise: leader {machine.name} counts its log up to {raft.tracker.progress[raft.id].match}, the disk has {machine.wal.last}"
             )
 
     def _check_contact(self, machine: Machine) -> None:
-        """INV-R11: who hears no majority for two election timeouts leads no longer. A pause is no time to it; a transfer has one timeout more."""
+        """Who hears no majority for two election timeouts leads no longer. A pause is no time to it; a transfer has one timeout more."""
         raft, now = machine.server.node.raft, self.scheduler.now
         config = raft.tracker.config
         term, checked, until = self._contact.get(machine.name, (0, None, 0.0))
@@ -285,7 +285,7 @@ class EtcdCluster:
         contacts = sorted((now if node == raft.id else heard.get(node, 0.0) for node in config.voters), reverse=True)
         last = max(contacts[len(contacts) // 2], seen, machine.loop.paused_until, machine.loop.asleep_until, self._moved.get(machine.name, 0.0))
         if now >= last + STEP_DOWN_S and not config.joint:
-            raise Violation(f"INV-R11: {machine.name} leads, and has heard no majority of {config.voters} since {last:.3f}")
+            raise Violation(f"step-down: {machine.name} leads, and has heard no majority of {config.voters} since {last:.3f}")
         self._contact[machine.name] = raft.term, config, last + STEP_DOWN_S
 
     def _died(self, machine: Machine, failures: Sequence[BaseException]) -> None:
@@ -416,7 +416,7 @@ class EtcdCluster:
         self._witness(machine, seconds)
 
     def _wall_jump(self, machine: Machine) -> None:
-        """INV-L3: no lease, and no election, goes by the time of day."""
+        """No lease, and no election, goes by the time of day."""
         machine.clock.jump_s = self.rng.choice((-1e6, -10.0, 10.0, 1e6))
 
     def _move_leader(self, machine: Machine) -> None:
@@ -459,7 +459,7 @@ class EtcdCluster:
             self.client_loop.create_task(client.run())  # type: ignore[attr-defined]
 
     def quiet_phase(self) -> None:
-        """INV-R12, M7, L2, and everything that is told at the end."""
+        """Progress, equal members, the end of leases, and everything that is told at the end."""
         self.quiet = True
         self.note("quiet")
         self.network.weather = Weather()
@@ -471,23 +471,23 @@ class EtcdCluster:
                 self.scheduler.resume(machine.loop)
             else:
                 self._restart_later(machine)
-        self._within(PROGRESS_S, lambda: any(m.server.is_leader for m in self.alive()), "INV-R12: no leader")
+        self._within(PROGRESS_S, lambda: any(m.server.is_leader for m in self.alive()), "liveness: no leader")
         written = self._write(b"last", PROGRESS_S)
 
         def is_everywhere() -> bool:
             return all(machine.alive and machine.server.applied_index >= written for machine in self._members())
 
-        self._within(PROGRESS_S, is_everywhere, "INV-R12: not every member has what was committed")
+        self._within(PROGRESS_S, is_everywhere, "liveness: not every member has what was committed")
         self._wait_leases()
 
         def is_level() -> bool:
             members = self._members()
             return all(machine.alive for machine in members) and len({machine.server.applied_index for machine in members}) == 1
 
-        self._within(PROGRESS_S, is_level, "INV-R12: members differ in what they applied")
+        self._within(PROGRESS_S, is_level, "liveness: members differ in what they applied")
         self._compare_members()
         watchers = [client for client in self.clients if isinstance(client, WatchClient)]
-        self._within(PROGRESS_S, lambda: all(map(self._is_told, watchers)), "INV-W3: a watch was not told everything")
+        self._within(PROGRESS_S, lambda: all(map(self._is_told, watchers)), "watch completeness: a watch was not told everything")
         for client in watchers:
             client.finished = True
             self._check_watch(client)
@@ -496,10 +496,10 @@ class EtcdCluster:
         except UndecidedError:
             wrong = None  # the model has compared every answer; this is the second opinion
         if wrong is not None:
-            raise Violation(f"INV-M2: {wrong}")
+            raise Violation(f"linearizability: {wrong}")
 
     def _wait_leases(self) -> None:
-        """Leases that nobody renews any more end, and their keys with them (INV-L2). Each new leader gives them their whole time: an operator may still remove the old one."""
+        """Leases that nobody renews any more end, and their keys with them. Each new leader gives them their whole time: an operator may still remove the old one."""
 
         def situation() -> tuple[int, list[int]]:
             return max(machine.server.term for machine in self.alive()), sorted(self.model.leases)
@@ -509,8 +509,8 @@ class EtcdCluster:
                 return
             before = situation()
             longest = max(lease.ttl for lease in self.model.leases.values())
-            self._within(longest + 2 * 1.0 + 3.0, lambda before=before: situation() != before, "INV-L2: leases do not end")
-        raise Violation(f"INV-L2: leases do not end, for all the elections: {situation()}")
+            self._within(longest + 2 * 1.0 + 3.0, lambda before=before: situation() != before, "timely expiry: leases do not end")
+        raise Violation(f"timely expiry: leases do not end, for all the elections: {situation()}")
 
     def _members(self) -> list[Machine]:
         """The machines that are left once those of removed members are switched off: a learner may never hear that it is none any more."""
@@ -534,7 +534,7 @@ class EtcdCluster:
         deadline, attempt = self.scheduler.now + seconds, 0
         while not any(isinstance(answer, bytes) for answer in answers):
             if self.scheduler.now > deadline:
-                raise Violation(f"INV-R12: no write is acknowledged within {seconds:g} s after the last fault: {answers}")
+                raise Violation(f"liveness: no write is acknowledged within {seconds:g} s after the last fault: {answers}")
             attempt += 1
             for machine in self.alive():
                 body = pb.PutRequest(key=key, value=b"%d" % attempt).SerializeToString()
@@ -552,7 +552,7 @@ class EtcdCluster:
             members, v2 = state.membership.sorted(), hashlib.sha256(state.v2.save()).hexdigest()
             hashes[machine.name] = (state.store.hash_kv(), v2, sorted(state.lessor.leases), members, sorted(state.alarms))
         if len(set(map(repr, hashes.values()))) != 1:
-            raise Violation(f"INV-M7: members differ: {hashes}")
+            raise Violation(f"equal members: members differ: {hashes}")
 
     def _is_told(self, client: WatchClient) -> bool:
         last = 0
@@ -574,7 +574,7 @@ class EtcdCluster:
                 record.range_end = b"\xff"
             wrong = watch_checks.check(self.model.events, record)
             if wrong:
-                raise Violation(f"INV-{wrong[0]} (watch {client.name} of {client.key!r}; {len(wrong)} in all)")
+                raise Violation(f"{wrong[0]} (watch {client.name} of {client.key!r}; {len(wrong)} in all)")
 
 
 def _nothing() -> None:

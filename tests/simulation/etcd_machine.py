@@ -509,7 +509,7 @@ class ServerStream:
     def send(self, message: bytes) -> None:
         if self.machine.disk.alive and not self.back.broken:
             if self.pending > watch_service.QUEUE_BYTES and pb.WatchResponse.FromString(message).events:
-                raise Violation(f"INV-W8: {self.pending} bytes wait for a watcher already, and more is sent")
+                raise Violation(f"bounded watchers: {self.pending} bytes wait for a watcher already, and more is sent")
             self.pending += len(message)
             self.back.send(lambda: self._read(message), self._slowness_s())
 

@@ -1,6 +1,6 @@
 """What etcd's state must be, from the committed entries alone: a second, naive implementation that keeps every revision.
 
-It takes each entry when the first member applies it; members and answers are then compared with it (RELIABILITY 2.2: INV-M, INV-L).
+It takes each entry when the first member applies it; members and answers are then compared with it.
 """
 
 from bisect import bisect_right
@@ -107,14 +107,14 @@ class Model:
     # Applying
 
     def apply(self, entry: Entry, now: float) -> bool:
-        """The next committed entry, or one that is known: then it must be the same (INV-R5). Answers whether it is new."""
+        """The next committed entry, or one that is known: then it must be the same. Answers whether it is new."""
         known = self.entries.get(entry.index)
         if known is not None:
             if known != entry:
-                raise Violation(f"INV-R5: another entry at {entry.index}: {entry} after {known}")
+                raise Violation(f"state machine safety: another entry at {entry.index}: {entry} after {known}")
             return False
         if entry.index != self.index + 1:
-            raise Violation(f"INV-R5: entry {entry.index} is applied, {self.index} was the last")
+            raise Violation(f"state machine safety: entry {entry.index} is applied, {self.index} was the last")
         self.index = entry.index
         self.entries[entry.index] = entry
         if entry.type is EntryType.NORMAL and entry.data:
@@ -198,7 +198,7 @@ class Model:
             self._expired_early(lease_id, now)
 
     def _expired_early(self, lease_id: int, now: float) -> None:
-        raise Violation(f"INV-L1: lease {lease_id:x} ended at {now:.3f}, it holds until {self.safe_until.get(lease_id, 0.0):.3f}")
+        raise Violation(f"no early expiry: lease {lease_id:x} ended at {now:.3f}, it holds until {self.safe_until.get(lease_id, 0.0):.3f}")
 
     def _commit(self, view: View) -> None:
         if not view.events:
@@ -227,17 +227,17 @@ class Model:
     # Comparing
 
     def check_store(self, who: str, index: int, store: Any) -> None:
-        """A member's whole store, at the entry it has applied (INV-M1, M4, M5, M6)."""
+        """A member's whole store, at the entry it has applied."""
         self.check_position(who, index, store)
         found = [Pair.of(KeyValue.FromString(record)) for record in store.range(b"\0", b"\0").records]
         expected = self.live(self.positions[index][0])
         if found != expected:
-            raise Violation(f"INV-M5: {who} at entry {index} has {_difference(found, expected)}")
+            raise Violation(f"keys as modelled: {who} at entry {index} has {_difference(found, expected)}")
 
     def check_position(self, who: str, index: int, store: Any) -> None:
         if (store.current, store.compacted) != self.positions[index]:
             raise Violation(
-                f"INV-M1: {who} at entry {index} is at revision {store.current}, compacted {store.compacted}; not {self.positions[index]}"
+                f"one revision a change: {who} at entry {index} is at revision {store.current}, compacted {store.compacted}; not {self.positions[index]}"
             )
 
     def check_changed(self, who: str, before: int, index: int, store: Any) -> None:
@@ -248,7 +248,7 @@ class Model:
             record = store.live_record(key)
             found = Pair.of(KeyValue.FromString(record)) if record is not None else None
             if found != self.at(key, last):
-                raise Violation(f"INV-M5: {who} at revision {last} has {found}, not {self.at(key, last)}")
+                raise Violation(f"keys as modelled: {who} at revision {last} has {found}, not {self.at(key, last)}")
 
     def check_range(self, request: pb.RangeRequest, answer: pb.RangeResponse, within: View | None = None) -> None:
         """An answer names the revision that it belongs to."""
@@ -256,7 +256,7 @@ class Model:
         expected = view.range(request.key, request.range_end)
         found = [Pair.of(each) for each in answer.kvs]
         if found != expected or answer.count != len(expected):
-            raise Violation(f"INV-M2: a read of {request.key!r} at revision {view.at} is answered {_difference(found, expected)}")
+            raise Violation(f"linearizability: a read of {request.key!r} at revision {view.at} is answered {_difference(found, expected)}")
 
     def check_put(self, request: pb.PutRequest, answer: pb.PutResponse) -> None:
         self._check_events(answer.header.revision, [(request.key, request.value)])
@@ -265,7 +265,7 @@ class Model:
         at = answer.header.revision
         gone = View(self, at - 1 if answer.deleted else at).range(request.key, request.range_end)
         if answer.deleted != len(gone):
-            raise Violation(f"INV-M4: a deletion at revision {at} says {answer.deleted}, not {len(gone)}")
+            raise Violation(f"atomic transactions: a deletion at revision {at} says {answer.deleted}, not {len(gone)}")
         if gone:
             self._check_events(at, [(pair.key, None) for pair in gone])
 
@@ -278,23 +278,23 @@ class Model:
         )
         view = View(self, at - 1 if changes else at)
         if self.holds(view, request) != answer.succeeded:
-            raise Violation(f"INV-M4: a transaction at revision {at} says succeeded: {answer.succeeded}")
+            raise Violation(f"atomic transactions: a transaction at revision {at} says succeeded: {answer.succeeded}")
         for operation, part in zip(operations, answer.responses, strict=True):
             if operation.HasField("request_put"):
                 view.put(operation.request_put.key, operation.request_put.value, operation.request_put.lease)
             elif operation.HasField("request_delete_range"):
                 if view.delete(operation.request_delete_range.key, operation.request_delete_range.range_end) != part.response_delete_range.deleted:
-                    raise Violation(f"INV-M4: a transaction at revision {at} deleted {part.response_delete_range.deleted}")
+                    raise Violation(f"atomic transactions: a transaction at revision {at} deleted {part.response_delete_range.deleted}")
             else:
                 self.check_range(operation.request_range, part.response_range, view)
         if changes and self.events.get(at) != view.events:
-            raise Violation(f"INV-M4: a transaction at revision {at} made {self.events.get(at)}, not {view.events}")
+            raise Violation(f"atomic transactions: a transaction at revision {at} made {self.events.get(at)}, not {view.events}")
         return changes
 
     def _check_events(self, at: int, expected: Sequence[tuple[bytes, bytes | None]]) -> None:
         found = [(event.key, event.value) for event in self.events.get(at, ())]
         if found != list(expected):
-            raise Violation(f"INV-M2: what was acknowledged at revision {at} is not there: {found}, not {list(expected)}")
+            raise Violation(f"linearizability: what was acknowledged at revision {at} is not there: {found}, not {list(expected)}")
 
 
 def _difference(found: Sequence[Pair], expected: Sequence[Pair]) -> str:

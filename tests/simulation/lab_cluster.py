@@ -304,7 +304,7 @@ class Lab:
             assert entry.index == server.applied_index + 1, f"{server.id} applies {entry.index} after {server.applied_index}"
             known = self.committed.setdefault(entry.index, entry)
             if known != entry:
-                raise Violation(f"INV-R5: {server.id} applies {describe.entry(entry)}, another one {describe.entry(known)}")
+                raise Violation(f"state machine safety: {server.id} applies {describe.entry(entry)}, another one {describe.entry(known)}")
             self.invariants.high_commit = max(self.invariants.high_commit, entry.index)
             server.applied_index = entry.index
             server.applied[entry.index] = entry.data

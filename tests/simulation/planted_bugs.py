@@ -1,6 +1,6 @@
-"""Planted bugs (RELIABILITY 5.1): each patch of `planted/` breaks a copy of the source, and the check it names must notice.
+"""Planted bugs: each patch of `planted/` breaks a copy of the source, and the check it names must notice.
 
-A patch says in its second line what catches it: `etcd FIRST COUNT INV` or `raft FIRST COUNT INV` (some schedule of these seeds breaks that
+A patch says in its second line what catches it: `etcd FIRST COUNT INVARIANT` or `raft FIRST COUNT INVARIANT` (some schedule of these seeds breaks that
 invariant), or `pytest TEST`. One that does not apply any more is made again: plant the bug, `git diff -U1`, keep the first lines. When the simulation has changed so much that the seeds no longer do, this finds others:
 
     cd tests && python -m simulation.planted_bugs 11 12 --count 2000
@@ -50,7 +50,7 @@ class Bug:
         words = patch.read_text().splitlines()[1].removeprefix("Caught by: ").split()
         if words[0] == "pytest":
             return cls(patch, *words)
-        return cls(patch, words[0], "", int(words[1]), int(words[2]), words[3])
+        return cls(patch, words[0], "", int(words[1]), int(words[2]), " ".join(words[3:]))
 
     def plant(self, directory: Path) -> None:
         """A copy of the source with the bug. Raises CalledProcessError when the patch does not apply any more."""

@@ -293,7 +293,7 @@ class Cluster:
         member.chain = chained(member.chain, entry)
         known = self.committed.setdefault(entry.index, member.chain)
         if known != member.chain:
-            raise Violation(f"INV-R5: {member.id} applies another entry at {entry.index}: {describe.entry(entry)}")
+            raise Violation(f"state machine safety: {member.id} applies another entry at {entry.index}: {describe.entry(entry)}")
         self.invariants.high_commit = max(self.invariants.high_commit, entry.index)
         if entry.type is not EntryType.NORMAL:
             assert member.node is not None
@@ -422,7 +422,7 @@ class Cluster:
             raise Violation(f"seed {self.seed}: {error}\nreplay: scripts/simulate --raft {self.seed}\n{tail}") from error
 
     def quiet_phase(self) -> None:
-        """INV-R12: with everyone up and connected, something new commits within a bound."""
+        """With everyone up and connected, something new commits within a bound."""
         self.cut = set()
         self.faults = Faults(0, 0, 0, 0, 0, 0, 0, self.faults.pre_vote, self.faults.check_quorum)
         for member in self.members.values():
@@ -445,7 +445,7 @@ class Cluster:
             if (target is None or leader.node.raft.log.last_index < target) and self.propose(leader):
                 target = leader.node.raft.log.last_index
         raise Violation(
-            "INV-R12: nothing commits although all members are up and connected: " + "; ".join(describe.status(m.node) for m in self.alive())
+            "liveness: nothing commits although all members are up and connected: " + "; ".join(describe.status(m.node) for m in self.alive())
         )  # type: ignore[arg-type]
 
     def settle(self) -> Iterator[None]:

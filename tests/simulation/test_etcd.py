@@ -1,4 +1,4 @@
-"""Whole etcds under simulated faults: INV-R, INV-M, INV-W and INV-L after every step of every schedule, and histories that are linearizable."""
+"""Whole etcds under simulated faults: the invariants of Raft, keys, watches and leases after every step of every schedule, and histories that are linearizable."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""What a Raft cluster promises in time (RELIABILITY 2.1, INV-R10 to R13), in virtual milliseconds."""
+"""What a Raft cluster promises in time, in virtual milliseconds."""
 
 import pytest
 
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.parametrize("seed", SEEDS)
 
 @pytest.mark.parametrize("servers", [3, 5])
 def test_a_follower_that_returns_changes_no_term(seed: int, servers: int) -> None:
-    """INV-R10: the term before and after is equal in every isolation of a single follower, however long."""
+    """The term before and after is equal in every isolation of a single follower, however long."""
     lab = Lab(servers, seed)
     lab.one(servers)
     leader, term = lab.leader(), lab.term()
@@ -28,7 +28,7 @@ def test_a_follower_that_returns_changes_no_term(seed: int, servers: int) -> Non
 
 @pytest.mark.parametrize("servers", [3, 5])
 def test_a_leader_cut_off_steps_down_and_answers_no_read(seed: int, servers: int) -> None:
-    """INV-R11: asked every 10 ms it answers nothing from memory, and has stepped down after two election timeouts."""
+    """Asked every 10 ms it answers nothing from memory, and has stepped down after two election timeouts."""
     lab = Lab(servers, seed)
     lab.one(servers)
     leader = lab.leader()
@@ -57,7 +57,7 @@ def test_a_leader_cut_off_steps_down_and_answers_no_read(seed: int, servers: int
 
 @pytest.mark.parametrize("servers", [3, 5, 7])
 def test_a_majority_that_is_connected_commits_within_ten_election_timeouts(seed: int, servers: int) -> None:
-    """INV-R12: whatever was before: crashes, losses, a divided network."""
+    """Whatever was before: crashes, losses, a divided network."""
     lab = Lab(servers, seed, reliable=False)
     lab.one(1)
     for _ in range(20):
@@ -81,7 +81,7 @@ def test_a_majority_that_is_connected_commits_within_ten_election_timeouts(seed:
 
 
 def test_a_follower_that_is_gone_costs_a_bounded_window(seed: int) -> None:
-    """INV-R13: what is in flight and not committed stays under its limits while a follower, or a majority, is away (checked after each step)."""
+    """What is in flight and not committed stays under its limits while a follower, or a majority, is away (checked after each step)."""
     lab = Lab(3, seed, snapshots=True, max_inflight_messages=4, max_uncommitted_size=500, max_size_per_message=500)
     lab.one(3)
     leader = lab.leader()

@@ -1,4 +1,4 @@
-"""The Raft library under simulated faults: INV-R1 to R8, R12, R13 after every step of every schedule."""
+"""The Raft library under simulated faults: its invariants after every step of every schedule."""
 
 import pytest
 
@@ -46,7 +46,7 @@ def test_a_seed_replays_bit_for_bit() -> None:
 
 
 def test_the_checker_sees_a_forgotten_vote(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A checker that finds no planted bug proves nothing: here the vote is not persisted (RELIABILITY 5.1, bug 1)."""
+    """A checker that finds no planted bug proves nothing: here the vote is not persisted."""
     complete = Cluster.complete
 
     def forgetful(self: Cluster, member: object) -> None:
@@ -55,7 +55,7 @@ def test_the_checker_sees_a_forgotten_vote(monkeypatch: pytest.MonkeyPatch) -> N
         disk.hard_state = disk.hard_state._replace(vote=0)
 
     monkeypatch.setattr(Cluster, "complete", forgetful)
-    with pytest.raises(Violation, match="INV-"):
+    with pytest.raises(Violation):
         _simulate_many(3000)
 
 

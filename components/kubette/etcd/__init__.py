@@ -1,5 +1,5 @@
 """etcd: a replicated key-value store that speaks etcd's v3 API and keeps etcd's files.
 
-`mvcc/`, `lessor.py`, `apply.py`, `membership.py` are pure: what an entry does to the state. `raft_loop.py` drives the Raft
-library; `wal.py`, `snapshotter.py`, `bbolt.py` are the disk, `transport.py` the other members, `rim/` the client port.
+A request comes in by `rim/` (the ports) and means what `services/` say. `member/` proposes it to Raft, whose messages `peers/` carry and whose log `storage/` keeps.
+What is committed changes `state/` and `mvcc/`, which are pure. `options/` are the flags, `app.py` is the wiring.
 """

@@ -12,8 +12,8 @@ from kubette.component_base import logs, notify, tls
 from kubette.component_base.flags import FlagError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.etcd import announcements, bootstrap, housekeeping, memory_lock, tls_contexts
-from kubette.etcd.member import compactor, jwt_tokens
+from kubette.etcd import announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
+from kubette.etcd.member import jwt_tokens
 from kubette.etcd.member.callers import Credentials
 from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES, Limits
 from kubette.etcd.member.raft_loop import RaftLoop

@@ -99,7 +99,7 @@ def used(path: Path) -> int:
 
 
 @pytest.mark.slow
-async def test_f37_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None:
+async def test_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None:
     """The same data, or a refusal that names file and offset; never other data, never a traceback."""
     expected = content(await boot(copy(whole, tmp_path / "as it was")))
     rng = random.Random(37)
@@ -128,7 +128,7 @@ async def test_f37_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None
 
 
 @pytest.mark.slow
-async def test_f36_a_last_record_torn_anywhere_is_cut_off_and_kept_aside(whole: Path, tmp_path: Path) -> None:
+async def test_a_last_record_torn_anywhere_is_cut_off_and_kept_aside(whole: Path, tmp_path: Path) -> None:
     """At every byte: what was acknowledged before it is there, and the broken file is too."""
     last = wal.segments(whole / "member" / "wal")[-1]
     data = last.read_bytes()
@@ -193,7 +193,6 @@ GIANT = struct.pack("<Q", 1 << 55)
     ],
 )
 def test_a_forged_log_is_refused_without_reading_beyond_it(name: str, content: bytes, said: str, tmp_path: Path) -> None:
-    """S60."""
     (tmp_path / wal.segment_name(0, 0)).write_bytes(content)
     with pytest.raises(wal.WalError, match=said) as caught:
         wal.read(tmp_path, 0)

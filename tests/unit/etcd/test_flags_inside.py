@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kubette.etcd.member import compactor
+from kubette.etcd import compactor
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.member.server import Server

@@ -179,7 +179,7 @@ async def test_what_a_member_asks_for_itself_is_of_no_auth_revision_that_gets_ol
 
 async def test_leases_need_room_too(server: Server) -> None:
     """Or leases without a key could fill the memory of all members."""
-    server.limits = replace(server.limits, quota_bytes=MIN_DB_BYTES)
+    server.proposals._limits = replace(server.limits, quota_bytes=MIN_DB_BYTES)
     for lease in range(1, 1 + MIN_DB_BYTES // 64):
         server.state.lessor.grant(lease, 60, 0.0)
 

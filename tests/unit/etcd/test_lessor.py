@@ -1,4 +1,4 @@
-"""Leases: INV-L1 to L3 on the pure part."""
+"""Leases, the pure part: none ends early, each ends in time, and by the monotonic clock alone."""
 
 import pytest
 

@@ -79,7 +79,7 @@ async def test_a_proposal_waits_until_there_is_a_way_to_the_leader(tmp_path: Pat
 
 
 async def test_a_deposed_leader_revokes_no_lease_by_way_of_its_successor(tmp_path: Path) -> None:
-    """INV-L1: the successor has extended the lease, and may have renewed it; it alone can tell when it is over."""
+    """The successor has extended the lease, and may have renewed it; it alone can tell when it is over."""
     state, now = empty_state(min_ttl=1), SYSTEM_CLOCK.monotonic()
     server = Server(1, 1, state, tmp_path, Limits(), SYSTEM_CLOCK, election_s=1.0)
     node = Node(Options(1), RaftLog(), HardState(1, 0, 0), ConfState(voters=(1, LEADER)), random.Random(1))
@@ -284,7 +284,7 @@ async def test_requests_that_wait_for_a_leader_are_bounded_by_their_bytes(tmp_pa
 
 
 async def test_requests_are_refused_while_too_many_wait_to_be_applied(tmp_path: Path) -> None:
-    """RELIABILITY S56: 5000, whether they are committed or still to be proposed."""
+    """5000, whether they are committed or still to be proposed."""
     server = Server(1, 1, empty_state(min_ttl=1), tmp_path, Limits(), SYSTEM_CLOCK, election_s=1.0)
     node = Node(Options(1), RaftLog(), HardState(1, 0, 0), ConfState(voters=(1, LEADER)), random.Random(1))
     loop = RaftLoop(node, Wal.create(tmp_path / "wal", b""), server, lambda messages: (), 0.1)

@@ -48,7 +48,7 @@ def started_twice(directory: Path, entries: list[Entry]) -> tuple[Server, Server
         return server
 
     first = start(empty_state(min_ttl=1), directory / "first")
-    snapshotter.write_database(directory / "db", first.capture())
+    snapshotter.write_database(directory / "db", first.snapshots.capture())
     ahead = empty_state(min_ttl=1)
     snapshotter.load_database(directory / "db", ahead)
     return first, start(ahead, directory / "second")

@@ -126,7 +126,7 @@ class StoreMachine(RuleBasedStateMachine):
 
     @invariant()
     def watches_are_ordered_unique_and_reliable(self) -> None:
-        """INV-W1 to W5: what a watch has seen is the history from its start, filtered; behind, it is a prefix of it."""
+        """What a watch has seen is the history from its start, filtered; behind, it is a prefix of it."""
         while self.hub.has_unsynced() and self.hub.sync():
             pass
         for receiver, watcher, start, span in self.watches:

@@ -71,7 +71,7 @@ def test_segments_are_cut_and_released(tmp_path: Path, monkeypatch: pytest.Monke
 
 
 @pytest.mark.slow
-def test_f36_a_file_cut_anywhere_in_its_last_record_loses_only_that(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_cut_anywhere_in_its_last_record_loses_only_that(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wal, "SEGMENT_BYTES", 1)
     monkeypatch.setattr(wal.Wal, "_cut", lambda self: None)
     path, offsets = written(tmp_path / "wal")
@@ -90,7 +90,7 @@ def test_f36_a_file_cut_anywhere_in_its_last_record_loses_only_that(tmp_path: Pa
 
 
 @pytest.mark.parametrize("head", range(8, 41, 8))
-def test_f36_a_record_torn_at_any_place_of_its_head_is_known_as_such(head: int) -> None:
+def test_a_record_torn_at_any_place_of_its_head_is_known_as_such(head: int) -> None:
     """A disk writes sectors: what follows the boundary is zero, wherever it falls. Found by simulation: right before the length of the data."""
     for variant in range(200):  # the checksum, and so the length of its field, is another one each time
         log = wal.Wal(Path(), 0, Path(), 0, 0, METADATA, SystemDisk())
@@ -102,7 +102,7 @@ def test_f36_a_record_torn_at_any_place_of_its_head_is_known_as_such(head: int) 
 
 
 @pytest.mark.parametrize(("was_synced", "pages"), [(False, range(5)), (True, range(1, 4))], ids=["not synced", "synced"])
-def test_f36_a_write_of_many_records_is_torn_where_the_disk_has_left_out_a_page(tmp_path: Path, was_synced: bool, pages: range) -> None:
+def test_a_write_of_many_records_is_torn_where_the_disk_has_left_out_a_page(tmp_path: Path, was_synced: bool, pages: range) -> None:
     """Its pages reach the disk in any order. A page that is missing from what was synced is corruption."""
     for page in pages:
         directory = tmp_path / str(page)
@@ -129,7 +129,7 @@ def test_f36_a_write_of_many_records_is_torn_where_the_disk_has_left_out_a_page(
 
 
 @pytest.mark.slow
-def test_f37_no_flipped_bit_goes_unnoticed(tmp_path: Path) -> None:
+def test_no_flipped_bit_goes_unnoticed(tmp_path: Path) -> None:
     path, offsets = written(tmp_path / "wal")
     whole = path.read_bytes()
     expected = wal.read(tmp_path / "wal", 0).entries

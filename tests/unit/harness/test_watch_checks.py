@@ -46,9 +46,9 @@ def test_a_true_record_is_not_blamed() -> None:
     assert check(HISTORY, record((1, TRUE))) == []
     assert check(HISTORY, record((1, TRUE[:2]), (4, TRUE[3:5]), (6, TRUE[5:]))) == [], "cut and gone on with"
     assert check(HISTORY, record((1, []), (4, TRUE[3:]))) == [
-        "W3: not shown: (2, b'a', b'1')",
-        "W3: not shown: (3, b'a', b'2')",
-        "W3: not shown: (3, b'b', b'1')",
+        "watch completeness: not shown: (2, b'a', b'1')",
+        "watch completeness: not shown: (3, b'a', b'2')",
+        "watch completeness: not shown: (3, b'b', b'1')",
     ]
     assert check(HISTORY, record((3, TRUE[1:]))) == []
 
@@ -56,20 +56,20 @@ def test_a_true_record_is_not_blamed() -> None:
 @pytest.mark.parametrize(
     ("invariant", "lie"),
     [
-        ("W1", record((1, [told(PUT_A3, PUT_B3), told(PUT_A2)]))),
-        ("W2", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), told(PUT_B3)]))),
-        ("W2", record((1, TRUE[:2]), (3, TRUE[1:]))),
-        ("W3", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), told(PUT_A5)]))),
-        ("W3", record((1, [*TRUE, told(Event(8, b"b", b"9", 3))]))),
-        ("W3", record((1, [told(PUT_A2._replace(value=b"7"))]))),
-        ("W4", record((1, [told(PUT_A2), told(PUT_A3), told(PUT_B3)]))),
-        ("W5", record((1, TRUE[:1]), (3, TRUE[3:]))),
-        ("W5", record((4, TRUE[1:]))),
-        ("W6", record((1, [told(PUT_A2), Response((), 3), told(PUT_A3, PUT_B3)]))),
-        ("W6", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), Response((), 2)]))),
-        ("W7", record((1, [told(PUT_A2), told(PUT_A3._replace(previous=b"0"), PUT_B3)]))),
-        ("W7", record((1, [told(PUT_A2), told(PUT_A3._replace(previous=None), PUT_B3)]))),
-        ("W7", record((1, [told(PUT_A2), told(PUT_A3._replace(create_revision=3), PUT_B3)]))),
+        ("watch order", record((1, [told(PUT_A3, PUT_B3), told(PUT_A2)]))),
+        ("watch uniqueness", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), told(PUT_B3)]))),
+        ("watch uniqueness", record((1, TRUE[:2]), (3, TRUE[1:]))),
+        ("watch completeness", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), told(PUT_A5)]))),
+        ("watch completeness", record((1, [*TRUE, told(Event(8, b"b", b"9", 3))]))),
+        ("watch completeness", record((1, [told(PUT_A2._replace(value=b"7"))]))),
+        ("watch atomicity", record((1, [told(PUT_A2), told(PUT_A3), told(PUT_B3)]))),
+        ("watch resumption", record((1, TRUE[:1]), (3, TRUE[3:]))),
+        ("watch resumption", record((4, TRUE[1:]))),
+        ("watch bookmarks", record((1, [told(PUT_A2), Response((), 3), told(PUT_A3, PUT_B3)]))),
+        ("watch bookmarks", record((1, [told(PUT_A2), told(PUT_A3, PUT_B3), Response((), 2)]))),
+        ("watch history", record((1, [told(PUT_A2), told(PUT_A3._replace(previous=b"0"), PUT_B3)]))),
+        ("watch history", record((1, [told(PUT_A2), told(PUT_A3._replace(previous=None), PUT_B3)]))),
+        ("watch history", record((1, [told(PUT_A2), told(PUT_A3._replace(create_revision=3), PUT_B3)]))),
     ],
 )
 def test_each_lie_is_found(invariant: str, lie: Record) -> None:

@@ -342,7 +342,7 @@ def test_a_proposal_is_appended_and_sent_and_applied_when_a_majority_has_it() ->
 
 
 def test_a_leader_does_not_count_itself_before_its_own_disk_has_the_entry() -> None:
-    """Dissertation §10.2.1: it may write in parallel, but counts itself only when it is done (INV-R8)."""
+    """Dissertation §10.2.1: it may write in parallel, but counts itself only when it is done."""
     node = leader()
     node.propose([b"cmd"])
     ready = node.ready()

@@ -4,7 +4,7 @@ A watcher is *synced* when it has been given everything up to the current revisi
 *unsynced* when it starts in the past, or when its receiver could not take more: then it is fed from history, at its
 receiver's pace. So a slow receiver costs no memory and delays nobody; if compaction overtakes it, it is cancelled.
 
-Counterpart of etcd's watchableStore with its watcher groups. Promises (RELIABILITY INV-W): to one watcher changes come in
+Counterpart of etcd's watchableStore with its watcher groups. Promises: to one watcher changes come in
 order, none twice, none left out, and all of one revision together.
 """
 

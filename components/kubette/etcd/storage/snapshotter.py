@@ -2,7 +2,7 @@
 small v2 store), and `member/snap/db` (a bbolt file) holds the data.
 
 The database is written first, under another name, and carries its own position (`consistent_index`): whichever file a crash
-leaves behind, data and position always belong together (RELIABILITY, lesson 4).
+leaves behind, data and position always belong together.
 """
 
 import json

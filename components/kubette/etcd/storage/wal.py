@@ -5,7 +5,7 @@ many bytes of padding follow, with the sign bit set if any), a `walpb.Record`, a
 CRC32C of all data so far, chained over records and segments; a segment begins with that checksum and the metadata.
 
 `save` followed by `sync` makes what it was given durable. An fsync error is final: the process must die and read the disk
-again, for a second fsync may succeed although the data is gone (RELIABILITY, lesson 5).
+again, for a second fsync may succeed although the data is gone.
 
 Reading: a torn record is what a crash leaves of the last write, and is cut off with what follows (a copy of the file is kept); a wrong
 checksum anywhere else is corruption, and is refused with file and offset. To tell them apart, the first record after a sync has a bit set
