@@ -460,14 +460,14 @@ async def test_health_and_reflection_answer_grpc_clients(servers: Pair) -> None:
         assert answers[2].error_response.error_code == 5
 
 
-def test_a_downgrade_is_judged_and_refused(servers: Pair) -> None:
+def test_a_downgrade_is_judged(servers: Pair) -> None:
     ours = servers[0]
     major, minor = (int(part) for part in json.loads(ours.http("GET", "/version").body)["etcdcluster"].split(".")[:2])
     for action, target, said in (
         ("VALIDATE", f"{major}.{minor - 1}.0", None),
         ("VALIDATE", f"{major}.{minor - 2}.0", "etcdserver: invalid downgrade target version"),
         ("VALIDATE", "three", "etcdserver: wrong downgrade target version format"),
-        ("ENABLE", f"{major}.{minor - 1}.0", "etcdserver: downgrade is not supported"),
+        ("ENABLE", f"{major}.{minor}.0", "etcdserver: invalid downgrade target version"),
         ("CANCEL", "", "etcdserver: no inflight downgrade job"),
     ):
         assert _post(ours, "maintenance/downgrade", {"action": action, "version": target}).get("message") == said

@@ -53,9 +53,9 @@ def test_a_range_is_deleted_after_a_second_thought_or_at_once(server: Member) ->
 
 def test_the_status_of_authentication_and_of_a_downgrade(server: Member) -> None:
     assert ctl(server, "auth", "status").stdout == "Authentication Status: false\nAuthRevision: 1\n"
-    assert ctl(server, "downgrade", "validate", "3.5").stdout == "Downgrade validate success, cluster version 3.6.0\n"
+    assert ctl(server, "downgrade", "validate", "3.5").stdout == "Downgrade validate success, cluster version 3.6\n"
     assert ctl(server, "downgrade", "validate") == Done(128, "", "Error: TARGET_VERSION not provided\n")
-    assert ctl(server, "downgrade", "enable", "3.5").code == 1
+    assert ctl(server, "downgrade", "enable", "3.4").code == 1
     assert ctl(server, "downgrade", "cancel") == Done(1, "", "Error: etcdserver: no inflight downgrade job\n")
 
 

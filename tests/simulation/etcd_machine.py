@@ -197,7 +197,7 @@ class Machine:
         watch = self.watch = Watch(server, options.progress_notify_s)
         cluster = Cluster(server, TOKEN, self.ask_leader, options.strict_reconfig)
         versions = VersionMonitor(server, VERSION, _version_of)
-        services = (kv, lease, watch, cluster, Maintenance(server, VERSION, CLUSTER_VERSION))
+        services = (kv, lease, watch, cluster, Maintenance(server, VERSION))
         self.methods = {path: method for service in services for path, method in service.methods().items()}
         self.questions = Questions(server, lease, cluster, versions)
         self.world.started(self, before)

@@ -45,7 +45,6 @@ from kubette.etcd.services.v2_members import V2Members
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
 from kubette.etcd.storage import wal
-from kubette.etcd.version import cluster_version
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -198,7 +197,7 @@ class _Services:
         self.lease = Lease(server, peers.ask_leader)
         self._pprof = config.pprof
         self.cluster = Cluster(server, config.token, peers.ask_leader, config.strict_reconfig, peers.active_s)
-        self.maintenance = Maintenance(server, version, cluster_version(version))
+        self.maintenance = Maintenance(server, version)
         sessions = Sessions(server, self.kv, self.lease)
         self.health = Health(server, version, self.registry)
         self._questions = Questions(server, self.lease, self.cluster, versions)
@@ -360,7 +359,7 @@ async def _follow_certificates(contexts: Sequence[tuple[ssl.SSLContext | None, T
 
 
 async def _until(scope: Scope, event: asyncio.Event) -> None:
-    """Wait for `event`. A part that fails raises here."""
+    """Wait for `event`. A part that fails raises here, and is not taken for the request to end, after which a leader hands over."""
     waits = [scope.start(event.wait()), scope.start(scope.wait())]
     try:
         done, _ = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)

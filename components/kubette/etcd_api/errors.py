@@ -106,4 +106,5 @@ AUTH_OLD_REVISION: Spec = (Code.INVALID_ARGUMENT, "etcdserver: revision of auth 
 CLUSTER_VERSION_UNAVAILABLE: Spec = (Code.FAILED_PRECONDITION, "etcdserver: cluster version not found during downgrade")
 WRONG_DOWNGRADE_VERSION_FORMAT: Spec = (Code.INVALID_ARGUMENT, "etcdserver: wrong downgrade target version format")
 INVALID_DOWNGRADE_TARGET_VERSION: Spec = (Code.INVALID_ARGUMENT, "etcdserver: invalid downgrade target version")
+DOWNGRADE_IN_PROCESS: Spec = (Code.FAILED_PRECONDITION, "etcdserver: cluster has a downgrade job in progress")
 NO_INFLIGHT_DOWNGRADE: Spec = (Code.FAILED_PRECONDITION, "etcdserver: no inflight downgrade job")

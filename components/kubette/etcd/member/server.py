@@ -25,10 +25,13 @@ from kubette.etcd.state.apply import Applier, State
 from kubette.etcd.storage import raft_codec
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
+from kubette.etcd.version import cluster_version
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
+from kubette.etcd_api.membership_pb2 import DowngradeInfoSetRequest
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
+from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.confchange import ConfChangeError
 from kubette.raft.messages import NO_NODE, Entry, EntryType, ReadState, Snapshot
 from kubette.raft.node import Node
@@ -106,6 +109,10 @@ class Server:
     def is_learner(self) -> bool:
         return self.node.is_learner
 
+    def storage_version(self, own: str) -> str:
+        """The oldest release that can go on with the files of this member, which runs `own`."""
+        return self.state.downgrade if self.snapshots.is_downgraded else cluster_version(own)
+
     def header(self, revision: int) -> bytes:
         """The bytes of an answer's ResponseHeader."""
         return self._header_prefix + int_field(3, revision) + int_field(4, self.node.term)
@@ -167,6 +174,8 @@ class Server:
             self.measures.compacted(took)
             self.measures.counts["last_compaction"] = int(self.clock.wall())
         self.proposals.answer(request.header.ID, result)
+        if operation == "DowngradeInfoSet":
+            self.version_wake.set()
         if operation == "LeaseGrant":
             self.leases.wake.set()
             self.measures.observe("lease_ttl", request.lease_grant.TTL)
@@ -253,6 +262,11 @@ class Server:
             except RpcError as error:
                 log.v(1, "Could not publish the member's attributes yet", err=error)
                 await asyncio.sleep(self._election_s)
+
+    async def set_downgrade(self, target: str) -> None:
+        """Begin the way down to that version; without one, end it. Raises RpcError."""
+        request = DowngradeInfoSetRequest(enabled=bool(target), ver=target)
+        await self.proposals.propose(InternalRaftRequest.DOWNGRADE_INFO_SET_FIELD_NUMBER, request.SerializeToString(), as_root=True)
 
     async def set_cluster_version(self, version: str) -> None:
         """Have all members work as that one. Raises RpcError."""

@@ -36,6 +36,7 @@ class Snapshots:
         self._running: asyncio.Future[None] | None = None
         self._snapshot_index = state.applied_index
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
+        self._lowered_index = 0  # from where on the cluster works as the target of its downgrade
         self.installing = False  # a snapshot of the leader's
 
     def passed(self, index: int) -> None:
@@ -43,6 +44,22 @@ class Snapshots:
         self._passed_index = index
         if self._state.applied_index - self._snapshot_index >= self._limits.snapshot_count:
             self._start(self._limits.catch_up_entries)
+        self.follow_downgrade()
+
+    def follow_downgrade(self) -> None:
+        """The older program must find a database in its layout, and nothing to replay of the time before: that takes a snapshot. Called every tick or so."""
+        state = self._state
+        if not state.downgrade or state.membership.version != state.downgrade:
+            self._lowered_index = 0
+            return
+        self._lowered_index = self._lowered_index or state.applied_index
+        if not self.is_downgraded:
+            self._start(self._limits.catch_up_entries)
+
+    @property
+    def is_downgraded(self) -> bool:
+        """Whether the files are ready for the release that the cluster is on its way down to."""
+        return 0 < self._lowered_index <= self.raft.node.snapshot_index
 
     @property
     def is_replaying(self) -> bool:
@@ -109,7 +126,7 @@ class Snapshots:
         state.lessor._lease_of, state.lessor._expiries = fresh.lessor._lease_of, []
         state.membership.removed, state.membership.version = fresh.membership.removed, fresh.membership.version
         state.alarms, state.applied_index, state.applied_term = fresh.alarms, snapshot.index, snapshot.term
-        state.high_water = state.size_in_use
+        state.downgrade, state.high_water = fresh.downgrade, state.size_in_use
         fresh.auth.keep_tokens(state.auth)
         state.auth = fresh.auth
         snapshotter.load_v2(state, snapshot)

@@ -1,6 +1,6 @@
 """The version that the cluster works as: the leader asks its members for theirs from time to time, and the oldest decides.
 
-Counterpart of upstream's monitorVersions, with one difference: upstream's clusters only ever go up, ours also step down again for a member of an older
+Counterpart of upstream's monitorVersions, with one difference: upstream's clusters go down by `etcdctl downgrade` alone, ours also step down for a member of an older
 release that joins. That one must be told nothing of what was written in between: it would take an entry that it does not know for damage, and end. So it is
 let in only when the version has come down and the log begins after that; what was before it gets as a snapshot.
 """
@@ -51,7 +51,11 @@ class VersionMonitor:
         members = self._server.state.membership
         others = [member for member in members.sorted() if member.id != self._server.member_id]
         found = await asyncio.gather(*(self._ask(member) for member in others))
-        before, decided = members.version, version.decide(members.version, [self.own, *found])
+        running, target = [self.own, *found], self._server.state.downgrade
+        if target and target == members.version and all(each and version.cluster_version(each) == target for each in running):
+            await self._end_downgrade()
+        # The target of a downgrade counts as one more member.
+        before, decided = members.version, version.decide(members.version, [*running, target or self.own])
         if decided == before or not self._server.is_leader:
             return
         try:
@@ -64,6 +68,13 @@ class VersionMonitor:
             log.info("updated cluster version", **{"from": before.rpartition(".")[0], "to": told})
         else:
             log.info("set initial cluster version", cluster_version=told)
+
+    async def _end_downgrade(self) -> None:
+        log.info("the cluster has been downgraded", cluster_version=self._server.state.downgrade)
+        try:
+            await self._server.set_downgrade("")
+        except RpcError as error:
+            log.warning("failed to cancel downgrade", err=error)
 
     def joining(self) -> str:
         """What somebody who is to join must be able to live with: the version now, or the one that the cluster would step down to for a newcomer."""

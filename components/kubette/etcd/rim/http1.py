@@ -2,6 +2,9 @@
 
 A handler takes a `Request` and answers a `Response`; one whose `takeover` is set gets the connection after the head is sent
 (the members' endless streams). Limits: header size and time, body size and time.
+
+Not h11, here and in `peers/peer_http.py`: it keeps what follows a head in a buffer of its own and frames an endless answer as chunks, so every
+message of Raft would pass through its state machine at both ends. After the head those streams are the bare connection.
 """
 
 import asyncio

@@ -33,13 +33,20 @@ _CHECKS = {
 }
 
 _PROMOTE = "/members/promote/"
-_QUESTIONS = {"/leases": "POST", "/leases/internal": "POST", _PROMOTE: "POST", "/members/hashkv": "GET", "/version": "GET"}
+_QUESTIONS = {
+    "/leases": "POST",
+    "/leases/internal": "POST",
+    _PROMOTE: "POST",
+    "/members/hashkv": "GET",
+    "/version": "GET",
+    "/downgrade/enabled": "GET",
+}
 
 
-def _versions(server: str, cluster: str) -> Response:
-    said = {"etcdserver": server, "etcdcluster": cluster or "not_decided"}
-    if not version.is_before(server, storage_version.text(storage_version.FIRST_MARKED)):
-        said["storage"] = version.cluster_version(server)
+def _versions(server: Server, own: str, cluster: str) -> Response:
+    said = {"etcdserver": own, "etcdcluster": cluster or "not_decided"}
+    if not version.is_before(own, storage_version.text(storage_version.FIRST_MARKED)):
+        said["storage"] = server.storage_version(own)
     return Response(body=json.dumps(said, separators=(",", ":")).encode(), headers=_JSON)
 
 
@@ -88,7 +95,7 @@ class Health:
         """The same, and `/version`."""
         if request.path != "/version":
             return await self.handle(request)
-        return _versions(self._version, self._server.state.membership.version) if request.method == "GET" else _get_only()
+        return _versions(self._server, self._version, self._server.state.membership.version) if request.method == "GET" else _get_only()
 
     async def _health(self, query: dict[str, list[str]]) -> Response:
         excluded = query.get("exclude", [])
@@ -182,9 +189,12 @@ class Questions:
                 return Response(503, b"etcdserver: not leader")
             await self._cluster.promote_as_leader(int(member))
             return Response(body=membership.list_json(self._server.state.membership.sorted()), headers=_JSON)
+        if path == "/downgrade/enabled":
+            await self._server.linearizable()
+            return Response(body=b"true" if self._server.state.downgrade else b"false", headers=_TEXT)
         if path == "/members/hashkv":
             return self._hash_kv(request)
-        return _versions(self._versions.own, self._versions.joining())
+        return _versions(self._server, self._versions.own, self._versions.joining())
 
     def _hash_kv(self, request: Request) -> Response:
         """As etcd's own members ask it: the revision in the body, errors as texts."""

@@ -12,6 +12,7 @@ from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
 from kubette.etcd.rim.grpc import MessageStream, Method
 from kubette.etcd.storage import snapshotter
+from kubette.etcd.version import is_before
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
@@ -24,10 +25,13 @@ QUEUE_BYTES = 4 << 20
 class Maintenance:
     """One instance a server."""
 
-    def __init__(self, server: Server, version: str, storage_version: str) -> None:
+    def __init__(self, server: Server, version: str) -> None:
         self._server = server
         self._version = version
-        self._storage_version = storage_version
+
+    @property
+    def _storage_version(self) -> str:
+        return self._server.storage_version(self._version)
 
     def methods(self) -> dict[bytes, Method]:
         return {
@@ -63,7 +67,7 @@ class Maintenance:
             isLearner=server.is_learner,
             storageVersion=self._storage_version,
             dbSizeQuota=server.limits.quota_bytes,
-            downgradeInfo=pb.DowngradeInfo(),  # none is under way
+            downgradeInfo=pb.DowngradeInfo(enabled=bool(state.downgrade), targetVersion=state.downgrade),
         )
         if not server.lead:
             answer.errors.append(errors.NO_LEADER[1])
@@ -142,21 +146,36 @@ class Maintenance:
         return bytes_field(1, server.header_now())
 
     async def downgrade(self, body: bytes) -> bytes:
-        """Says whether a target would do; going there is refused: our files have one version."""
-        self._server.callers.check_admin()
+        """Judges, begins or ends the way to the release before. The leader then lowers the cluster's version (`version_monitor`)."""
+        server = self._server
+        server.callers.check_admin()
         request = pb.DowngradeRequest.FromString(body)
+        await server.linearizable()
+        known = server.state.membership.version
         if request.action == pb.DowngradeRequest.CANCEL:
-            raise errors.error(errors.NO_INFLIGHT_DOWNGRADE)
-        await self._server.linearizable()
-        known = self._server.state.membership.version
-        if not known:
-            raise errors.error(errors.CLUSTER_VERSION_UNAVAILABLE)
-        match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+)?", request.version)
-        if match is None:
-            raise errors.error(errors.WRONG_DOWNGRADE_VERSION_FORMAT)
-        major, minor = (int(part) for part in known.split(".")[:2])
-        if (int(match[1]), int(match[2])) != (major, minor - 1):
-            raise errors.error(errors.INVALID_DOWNGRADE_TARGET_VERSION)
-        if request.action == pb.DowngradeRequest.ENABLE:
-            raise errors.RpcError(errors.Code.UNIMPLEMENTED, "etcdserver: downgrade is not supported")
-        return bytes_field(1, self._server.header_now()) + bytes_field(2, known.encode())
+            if not server.state.downgrade:
+                raise errors.error(errors.NO_INFLIGHT_DOWNGRADE)
+            await server.set_downgrade("")
+        else:
+            target = _downgrade_target(known, request.version)
+            if server.state.downgrade:
+                raise errors.error(errors.DOWNGRADE_IN_PROCESS)
+            if request.action == pb.DowngradeRequest.ENABLE:
+                if is_before(target, "3.5"):  # its members would take the entries of a downgrade for damage
+                    raise errors.RpcError(errors.Code.UNIMPLEMENTED, "etcdserver: downgrade is not supported")
+                await server.set_downgrade(target)
+        told = known if is_before(self._version, "3.6") else known.rpartition(".")[0]
+        return bytes_field(1, server.header_now()) + bytes_field(2, told.encode())
+
+
+def _downgrade_target(known: str, asked: str) -> str:
+    """As a cluster's version. Raises RpcError unless it is the release before `known`."""
+    if not known:
+        raise errors.error(errors.CLUSTER_VERSION_UNAVAILABLE)
+    match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+)?", asked)
+    if match is None:
+        raise errors.error(errors.WRONG_DOWNGRADE_VERSION_FORMAT)
+    major, minor = (int(part) for part in known.split(".")[:2])
+    if (int(match[1]), int(match[2])) != (major, minor - 1):
+        raise errors.error(errors.INVALID_DOWNGRADE_TARGET_VERSION)
+    return f"{major}.{minor - 1}.0"

@@ -24,7 +24,7 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.kv_pb2 import KeyValue
-from kubette.etcd_api.membership_pb2 import ClusterMemberAttrSetRequest
+from kubette.etcd_api.membership_pb2 import ClusterMemberAttrSetRequest, DowngradeInfoSetRequest
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
@@ -45,6 +45,7 @@ class State:
     v2: V2Store = field(default_factory=V2Store)
     auth: AuthStore = field(default_factory=AuthStore)
     alarms: dict[tuple[int, int], None] = field(default_factory=dict)  # (alarm type, member)
+    downgrade: str = ""  # the version that the cluster is on its way down to
     applied_index: int = 0
     applied_term: int = 0
     high_water: int = MIN_DB_BYTES
@@ -107,6 +108,7 @@ class Applier:
             "alarm": self._alarm,
             "cluster_member_attr_set": self._member_attributes,
             "cluster_version_set": self._cluster_version,
+            "downgrade_info_set": self._downgrade,
             "v2": self._v2,
         }
 
@@ -404,6 +406,10 @@ class Applier:
 
     def _cluster_version(self, request: object, now: float) -> bytes:
         self._set_version(getattr(request, "ver", ""))
+        return b""
+
+    def _downgrade(self, request: DowngradeInfoSetRequest, now: float) -> bytes:
+        self._state.downgrade = request.ver if request.enabled else ""
         return b""
 
     def _set_version(self, version: str) -> None:

@@ -70,7 +70,7 @@ def capture(state: State, conf_state: ConfState) -> Image:
     small: dict[bytes, list[tuple[bytes, bytes]]] = {
         b"alarm": sorted((pb.AlarmMember(memberID=member, alarm=kind).SerializeToString(), b"") for kind, member in state.alarms),  # type: ignore[arg-type]
         **state.auth.buckets(),
-        b"cluster": [(b"clusterVersion", state.membership.version.encode())] if state.membership.version else [],
+        b"cluster": list(_cluster(state)),
         b"lease": sorted(
             (_U64.pack(lease.id & (1 << 64) - 1), LeaseMessage(ID=lease.id, TTL=lease.ttl).SerializeToString())
             for lease in state.lessor.leases.values()
@@ -82,6 +82,13 @@ def capture(state: State, conf_state: ConfState) -> Image:
     # The .snap file of etcd up to 3.5 carries the v2 store, the members in it: a real one can go on from our directory.
     snapshot = Snapshot(state.applied_index, state.applied_term, conf_state, state.v2.save())
     return Image(snapshot, order, records, tombstones, small)
+
+
+def _cluster(state: State) -> Iterator[tuple[bytes, bytes]]:
+    if state.membership.version:
+        yield b"clusterVersion", state.membership.version.encode()
+    if state.downgrade:
+        yield b"downgrade", json.dumps({"target-version": state.downgrade, "enabled": True}, separators=(",", ":")).encode()
 
 
 def _minor(state: State) -> storage_version.Version:
@@ -216,6 +223,8 @@ def _fill(database: bbolt.Database, state: State) -> ConfState | None:
     for key, value in database.items(b"cluster"):
         if key == b"clusterVersion":
             state.membership.version = value.decode()
+        elif key == b"downgrade" and (said := json.loads(value)).get("enabled"):
+            state.downgrade = said.get("target-version", "")
     for key, _ in database.items(b"alarm"):
         alarm = pb.AlarmMember.FromString(key)
         state.alarms[(alarm.alarm, alarm.memberID)] = None
