@@ -148,9 +148,9 @@ class ForEveryUser:
             lines.until("ready to accept connections", 120)
         code, shown = kubectl.on_terminal(["exec", "-it", "db", "--", "psql", "-U", "postgres", "-P", "pager=off"], "select 6 * 7007 \\g \\q\n")
         assert (code, "42042" in shown) == (0, True), shown
-        look = "sh -c 'id -un; id -gn; stat -c %U $PGDATA/PG_VERSION'"
-        ways = ("gosu postgres", "/usr/bin/setpriv --reuid=postgres --regid=postgres --clear-groups")
-        assert kubectl.exec("db", "; ".join(f"{way} {look}" for way in ways)).split() == ["postgres"] * 6
+        look = "-c 'id -un; id -gn; stat -c %U $PGDATA/PG_VERSION'"
+        ways = ("su postgres", "gosu postgres sh", "/usr/bin/setpriv --reuid=postgres --regid=postgres --clear-groups sh")
+        assert kubectl.exec("db", "; ".join(f"{way} {look}" for way in ways)).split() == ["postgres"] * 9
         kubectl("delete", "pod", "db")
 
     def test_redis_writes_to_a_volume_by_fs_group(self, mine: Cluster) -> None:
@@ -192,6 +192,29 @@ class ForEveryUser:
         told = event(mine, "odd", "Pulled")
         assert "device nodes were skipped (/owned/null)" in told
         assert ("files of owners beyond this user's ids" in told) == (mine.name != ROOT)
+
+    def test_volumes_probes_and_privileges_work_in_an_images_own_tree(self, mine: Cluster) -> None:
+        mine.kubectl("create", "configmap", "page", "--from-literal=index.html=from a volume")
+        shared = {"name": "shared", "mountPath": "/shared"}
+        mounter = {
+            "name": "mounter",
+            "image": "layered:1",
+            "command": ["sh", "-ec", "mkdir /shared/in; mount -t tmpfs none /shared/in; echo mounted >/shared/in/a"],
+            "securityContext": {"privileged": True},
+            "volumeMounts": [{**shared, "mountPropagation": "Bidirectional"}],
+        }
+        container = {
+            "volumeMounts": [shared, {"name": "page", "mountPath": "/usr/share/nginx/html/index.html", "subPath": "index.html"}],
+            "startupProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 100},
+            "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 1},
+            "workingDir": "/not/yet",
+        }
+        volumes = [{"name": "page", "configMap": {"name": "page"}}, {"name": "shared", "hostPath": {"path": "/mnt"}}]
+        run(mine, "all", "nginx:1.27", container, initContainers=[mounter], volumes=volumes, shareProcessNamespace=True)
+        mine.kubectl.wait("condition=Ready", "pod/all")
+        script = "pwd; cat /shared/in/a /run/secrets/kubernetes.io/serviceaccount/namespace; echo; wget -qO- 127.0.0.1"
+        assert mine.kubectl.exec("all", script).splitlines() == ["/not/yet", "mounted", "default", "from a volume"]
+        assert "/rootfs" not in mine.on("controlplane", "cat", "/proc/mounts")
 
     def test_a_loaded_image_is_on_all_machines(self, mine: Cluster, world: World) -> None:
         skopeo("copy", debian_images.app(world.layout, "loaded"), f"docker-archive:{mine.directory}/app.tar:app:latest")

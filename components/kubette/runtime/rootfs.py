@@ -204,16 +204,18 @@ def _proc_and_sys(root: str, own_pid_namespace: bool, privileged: bool) -> None:
             pass  # a machine without control groups
 
 
-def _volumes(root: str, mounts: list[dict[str, Any]]) -> None:
+def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
         source = os.path.realpath(volume["source"])
         if not os.path.exists(source):
             raise OSError(errno.ENOENT, f'error mounting "{volume["source"]}" to rootfs at "{volume["target"]}": no such file or directory')
         target = _make_target(root, volume["target"], source)
-        syscalls.bind(source, target)
-        propagation = {"rslave": syscalls.MS_SLAVE, "rshared": syscalls.MS_SHARED}.get(volume.get("propagation", ""), syscalls.MS_PRIVATE)
-        if propagation != syscalls.MS_SHARED:
+        if volume["target"] in shared:
+            syscalls.attach_tree(shared[volume["target"]], target)
+        else:
+            syscalls.bind(source, target)
+            propagation = syscalls.MS_SLAVE if volume.get("propagation") == "rslave" else syscalls.MS_PRIVATE
             syscalls.mount("", target, "", propagation | syscalls.MS_REC)
         if volume.get("readonly"):
             syscalls.remount_readonly(target)
@@ -251,8 +253,9 @@ def build(spec: dict[str, Any]) -> None:
     """Build the tree of `spec["root"]` and make it this mount namespace's root. The caller is alone in a new mount namespace."""
     tree = spec["root"]
     # Changes of the machine's mounts reach the container (volumes mounted later), none of ours goes back, except by rshared volumes.
-    shared = any(m.get("propagation") == "rshared" for m in spec["mounts"])
-    syscalls.mount("", "/", "", syscalls.MS_REC | (syscalls.MS_SHARED if shared else syscalls.MS_SLAVE))
+    # Those are taken while they still are the machine's peers.
+    shared = {m["target"]: syscalls.clone_tree(m["source"]) for m in spec["mounts"] if m.get("propagation") == "rshared"}
+    syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
     layer, root = tree["layer"], tree["rootfs"]
     os.makedirs(f"{layer}/root", exist_ok=True)
     os.makedirs(root, exist_ok=True)
@@ -268,7 +271,7 @@ def build(spec: dict[str, Any]) -> None:
     mounts = [*(image_tree.volumes(image["volumes"], layer, root) if image else ()), *spec["mounts"]]
     _proc_and_sys(root, spec["namespaces"]["pid"] is not None, spec["privileged"])
     _devices(root, spec["privileged"], spec["shm"], spec["process"]["tty"])
-    _volumes(root, mounts)
+    _volumes(root, mounts, shared)
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:
         with contextlib.suppress(OSError):  # entering it will say what is wrong

@@ -30,6 +30,8 @@ MS_SLAVE = 1 << 19
 MS_SHARED = 1 << 20
 MS_STRICTATIME = 1 << 24
 MNT_DETACH = 2
+_OPEN_TREE, _MOVE_MOUNT = 428, 429  # the same numbers on every architecture
+_AT_FDCWD, _CLONE_RECURSIVELY, _FROM_DESCRIPTOR = -100, 0x8001, 4
 
 PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
@@ -68,6 +70,16 @@ def bind(source: str, target: str, readonly: bool = False, recursive: bool = Tru
     mount(source, target, "", MS_BIND | (MS_REC if recursive else 0))
     if readonly:
         remount_readonly(target)
+
+
+def clone_tree(source: str) -> int:
+    """A bind mount that is nowhere yet, as a descriptor: open_tree(2)."""
+    return _check(_libc().syscall(_OPEN_TREE, _AT_FDCWD, source.encode(), _CLONE_RECURSIVELY | os.O_CLOEXEC), f"open_tree {source}")
+
+
+def attach_tree(fd: int, target: str) -> None:
+    """move_mount(2)."""
+    _check(_libc().syscall(_MOVE_MOUNT, fd, b"", _AT_FDCWD, target.encode(), _FROM_DESCRIPTOR), f"move_mount to {target}")
 
 
 def remount_readonly(target: str) -> None:
