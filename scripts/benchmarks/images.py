@@ -79,7 +79,9 @@ class Runtime:
     def starts_s(self, name: str) -> Iterator[float]:
         """From nothing to the container's end, as with `runc run`."""
         linux = {"security_context": {"namespace_options": {"network": cri.NODE, "pid": cri.CONTAINER}}}
-        pod = self._runtime.RunPodSandbox(cri.RunPodSandboxRequest(config={"metadata": {"name": "bench", "uid": "bench"}, "linux": linux}))
+        pod = self._runtime.RunPodSandbox(
+            cri.RunPodSandboxRequest(config={"metadata": {"name": "bench", "uid": "bench", "namespace": "bench"}, "linux": linux})
+        )
         while True:
             started = time.monotonic()
             config = {"metadata": {"name": "true"}, "image": {"image": name}, "linux": linux}

@@ -54,16 +54,17 @@ class GarbageCollector:
             for image in [i for i in unused if now - self._last_used.get(i.id, self._first_seen[i.id]) > self._config.image_maximum_age_s]:
                 await self._remove(image)
                 unused.remove(image)
-        disk = os.statvfs(self._config.root_dir)
-        capacity, available = disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize
-        if capacity == 0 or 100 - available * 100 // capacity < self._config.image_high_percent:
+        if self._used_percent() < self._config.image_high_percent:
             return
-        to_free = capacity * (100 - self._config.image_low_percent) // 100 - available
+        # An image's size does not say what its removal frees: layers are shared, also with other machines.
         for image in unused:
-            if to_free <= 0:
+            if self._used_percent() <= self._config.image_low_percent:
                 return
             await self._remove(image)
-            to_free -= int(image.size)
+
+    def _used_percent(self) -> int:
+        disk = os.statvfs(self._config.root_dir)
+        return 100 - disk.f_bavail * 100 // disk.f_blocks if disk.f_blocks else 0
 
     async def _remove(self, image: api_pb2.Image) -> None:
         log.info("Removing image to free bytes", imageID=image.id, size=int(image.size))

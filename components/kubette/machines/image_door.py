@@ -21,6 +21,7 @@ from kubette.oci import errors, hosts, pull, reference, store, transport
 from kubette.oci.credentials import Credentials
 
 REQUEST_BYTES_MAX = 4 << 20
+SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
 _INNER_NETWORKS = (f"{spec.SWITCH_ADDRESS}/{spec.PREFIX_LENGTH}", spec.POD_NETWORK, spec.SERVICE_NETWORK)
 
 
@@ -40,11 +41,9 @@ def answer(connection: socket.socket, place: layout.Layout, offline: bool) -> No
     except Exception as error:  # the pod's event is where someone looks
         result = {"error": repr(error), "kind": ""}
     answered.set()
-    connection.sendall(json.dumps(result).encode() + b"\n")
-    if pulling:
-        kept.sync()
-    else:
-        kept.sweep()
+    with futures.ThreadPoolExecutor(1) as afterwards:
+        futures.wait([afterwards.submit(kept.sync if pulling else kept.sweep)], 0 if pulling else SWEEP_WAIT_S)
+        connection.sendall(json.dumps(result).encode() + b"\n")
 
 
 def _end_with_client(connection: socket.socket, answered: threading.Event) -> None:

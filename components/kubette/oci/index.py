@@ -38,6 +38,7 @@ class Index:
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """A name that meant another image moves; that one stays, maybe without a name."""
+        image.loaded |= self.images.get(image.id, image).loaded
         self.images[image.id] = image
         self.names.update(dict.fromkeys(names, image.id))
         for machine in machines:

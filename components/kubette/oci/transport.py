@@ -62,9 +62,12 @@ class Transport:
         sock, proxy = self._connect(url)
         try:
             if proxy is not None and url.scheme == "https":
+                sock.settimeout(self._patience_s)
                 _tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
+                self._patience_s = CONNECT_TIMEOUT_S
             elif proxy is not None:
                 target, headers = url.geturl(), {**headers, **_proxy_headers(proxy)}
+            sock.settimeout(READ_TIMEOUT_S)
             if url.scheme == "https":
                 # That loopback is believed says nothing of where it redirects to.
                 skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(name))
@@ -93,7 +96,6 @@ class Transport:
         else:
             sock = _dial(name, port, self._patience_s)
             self._patience_s = CONNECT_TIMEOUT_S  # there is a network
-        sock.settimeout(READ_TIMEOUT_S)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return sock, proxy
 
@@ -133,7 +135,10 @@ def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult
     lines = [f"CONNECT {authority} HTTP/1.1", f"Host: {authority}", *(f"{name}: {value}" for name, value in _proxy_headers(proxy).items())]
     sock.sendall("\r\n".join([*lines, "", ""]).encode())
     with http.client.HTTPResponse(sock, method="CONNECT") as answer:
-        answer.begin()
+        try:
+            answer.begin()
+        except TimeoutError as error:
+            raise Silent("proxyconnect tcp: i/o timeout") from error
         if answer.status != 200:
             raise Unreachable(f"proxyconnect tcp: {answer.status} {answer.reason}")
 

@@ -99,7 +99,8 @@ class _Tree:
     """The tree that is being made."""
 
     def __init__(self, root: str, bytes_max: int) -> None:
-        os.mkdir(root, 0o755)
+        os.mkdir(root)
+        os.chmod(root, 0o755)  # a home with the setgid bit would hand its group down
         self._root, self._bytes_max = root, bytes_max
         self._description = layers.Description()
         # Every directory there is, with its entry unless it is only implied. No link is on the way to any of them.
