@@ -437,3 +437,12 @@ def test_both_servers_tell_the_same_story(stages: list[Stage], story: Callable[[
         differences += difflib.unified_diff(*lines, f"real {str(real)[:130]}", "ours", lineterm="", n=1)
     if differences:
         pytest.fail("\n".join(differences), pytrace=False)
+
+
+def test_a_server_becomes_ready_though_a_webhook_for_everything_is_down(stages: list[Stage], tmp_path: Path) -> None:
+    """It cannot write its own endpoint then."""
+    ours = stages[-1]
+    ours.configure("Mutating", ours.other.webhook("all", answering(), rule("*/*", group="*"), clientConfig=ours.other.nobody))
+    with apiserver.running(tmp_path, ["--advertise-address=192.0.2.11"], ours.server.etcd, program=apiserver.ours_of_its_release()) as second:
+        assert "all.example.com" in second.log()
+        assert Stage(second, ours.other).send("DELETE", f"{REGISTRATION}/mutatingwebhookconfigurations/story")[0] == 200

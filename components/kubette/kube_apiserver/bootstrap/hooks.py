@@ -23,6 +23,7 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 RETRY_S = 0.5
+PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another server was faster, etcd is away
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
 Hook = Callable[[], Awaitable[None]]
@@ -191,7 +192,7 @@ class PostStart:
         try:
             await self._service.reconcile()
         except ApiError as error:
-            if error.reason != "Invalid":
+            if error.code in PASSING_CODES:
                 raise
-            # An address that may not be an endpoint, as one of loopback: trying again does not help, and the server is of use without.
+            # An address that may not be an endpoint, as one of loopback, or a webhook in the way, which only a server that is ready can remove.
             log.error("Failed to sync the kubernetes service", err=error)
