@@ -43,7 +43,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         command, names = (options.words[0], options.words[1:]) if options.words else ("list-units", [])
         if command not in COMMANDS:
             raise UsageError(f"Unknown command verb {command}.")
-        for attribute, commands in (("runtime", ("edit", "mask", "unmask")), ("drop_in", ("edit",)), ("what", ("clean",))):
+        for attribute, commands in (("runtime", ("edit", "mask", "unmask", "set-property")), ("drop_in", ("edit",)), ("what", ("clean",))):
             if options.has(attribute) and command not in commands:
                 raise UsageError(f"systemctl: option '--{attribute.replace('_', '-')}' has no meaning for {command} here")
         if options.has("force") and command not in (*_POWER, "edit"):
