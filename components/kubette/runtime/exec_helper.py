@@ -1,9 +1,10 @@
-"""The parent of further processes in containers (`kubette-runc exec`, in the place of upstream's shim): an exec costs one fork of a small process.
+"""The parent of further processes in containers (in the place of upstream's shim): an exec costs one fork of a small process.
 
 The runtime cannot fork them itself: it has threads, and is ten times as large. It starts this helper at its first exec, and both end together.
 Standard input is a socket; each message on it is one exec, and consists of the descriptors of `Order`.
 
 Everything is imported beforehand: in a container there may be no Python, or one that is not to be trusted with the machine's rights.
+And as little as can be: `threading` and `logging` (and so setproctitle) have hooks that make each fork a millisecond slower.
 """
 
 import array
@@ -129,7 +130,6 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
             os.dup2(fd, stream)
         os.set_inheritable(order.start, False)
         launcher.close_others(order.start)
-        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         os.setsid()
         launcher.join_cgroups(request["cgroups"])
         agent = interception.connect(process.get("agent", ""))
@@ -158,10 +158,7 @@ def _open_terminal(start: int) -> None:
 
 
 if __name__ == "__main__":
-    import setproctitle
-
-    setproctitle.setproctitle("kubette-runc exec")
     launcher.reset_signals()
-    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+    signal.signal(signal.SIGPIPE, lambda *_: None)  # unlike SIG_IGN, it does not outlast an exec
     gc.freeze()
     serve(socket.socket(fileno=0))

@@ -68,7 +68,6 @@ class Execution:
         else:
             read, write = os.pipe()
             ours, theirs = (write, read) if name == "stdin" else (read, write)
-            os.fchmod(theirs, 0o666)  # whichever user it is may open /dev/stdout
         self._keep(name, ours)
         return theirs
 
@@ -128,7 +127,7 @@ class Execution:
             await _ready([self._ends["life"]])
             self._end = os.read(self._ends["life"], 1)
         if not self._end:
-            raise CriError("UNKNOWN", "failed to exec in container: failed while waiting for exec: kubette-runc has ended")
+            raise CriError("UNKNOWN", "failed to exec in container: failed while waiting for exec: its parent has ended")
         return self._end[0]
 
     async def kill(self) -> None:

@@ -56,5 +56,5 @@ def _appear_as(uid: int, gid: int) -> None:
 
 
 def _permitted() -> int:
-    with open("/proc/thread-self/status") as status:
-        return next((int(line.split()[1], 16) for line in status if line.startswith("CapPrm:")), 0)
+    with open("/proc/thread-self/status", "rb") as status:
+        return next((int(line.split()[1], 16) for line in status if line.startswith(b"CapPrm:")), 0)

@@ -7,6 +7,7 @@ by the runtime's loop thread.
 import ctypes
 import functools
 import os
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -44,7 +45,10 @@ _STATVFS_FLAGS = {2: MS_NOSUID, 4: MS_NODEV, 8: MS_NOEXEC, 1024: 1 << 10, 2048: 
 
 @functools.cache
 def _libc() -> ctypes.CDLL:
-    return ctypes.CDLL(None, use_errno=True)
+    libc = ctypes.CDLL(None, use_errno=True)
+    libc.prctl.argtypes = [ctypes.c_int, *[ctypes.c_ulong] * 4]
+    libc.capset.argtypes = [ctypes.c_char_p, ctypes.c_char_p]
+    return libc
 
 
 def _check(result: int, call: str) -> int:
@@ -113,16 +117,16 @@ def pivot_root(new_root: str) -> None:
 
 def prctl(option: int, argument: int = 0, third: int = 0) -> None:
     """prctl(2)."""
-    _check(_libc().prctl(option, ctypes.c_ulong(argument), ctypes.c_ulong(third), ctypes.c_ulong(0), ctypes.c_ulong(0)), "prctl")
+    _check(_libc().prctl(option, argument, third, 0, 0), "prctl")
 
 
 def set_capabilities(effective: int, permitted: int, inheritable: int) -> None:
     """capset(2), version 3, of this thread."""
-    header = (ctypes.c_uint32 * 2)(0x20080522, 0)
+    header = struct.pack("2I", 0x20080522, 0)
     low = 0xFFFFFFFF
     sets = (effective, permitted, inheritable)
-    data = (ctypes.c_uint32 * 6)(*(s & low for s in sets), *(s >> 32 for s in sets))
-    _check(_libc().capset(ctypes.byref(header), ctypes.byref(data)), "capset")
+    data = struct.pack("6I", *(s & low for s in sets), *(s >> 32 for s in sets))
+    _check(_libc().capset(header, data), "capset")
 
 
 @contextmanager

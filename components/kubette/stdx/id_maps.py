@@ -8,8 +8,8 @@ NOBODY = 65534
 def is_mapped(number: int, map_name: str = "uid_map") -> bool:
     """Whether a process here can be, or a file belong to, this number; `map_name` is uid_map or gid_map."""
     try:
-        with open(f"/proc/self/{map_name}") as file:
-            ranges = [tuple(int(word) for word in line.split()) for line in file]
+        with open(f"/proc/self/{map_name}", "rb", buffering=0) as file:
+            ranges = [tuple(int(word) for word in line.split()) for line in file.read().splitlines()]
     except OSError:
         return True
     return any(first <= number < first + count for first, _, count in ranges)
