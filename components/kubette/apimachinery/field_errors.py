@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import go_values
+from kubette.apimachinery.go_values import quoted
 
 # The Type column is what a reader sees, the reason what a program sees (metav1.CauseType).
 _REASONS = {
@@ -40,6 +41,8 @@ class Struct(dict[str, Any]):
 
 def show(value: Any) -> str:
     """A value as upstream prints it inside an error: strings quoted, the rest as JSON."""
+    if isinstance(value, str):
+        return quoted(value)
     if isinstance(value, Struct):
         return value.text()
     if isinstance(value, float):

@@ -16,6 +16,16 @@ TYPES: dict[type, str] = {
 }
 
 
+_ESCAPES = {code: f"\\x{code:02x}" for code in (*range(32), 127)} | {
+    ord(char): f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)
+}
+
+
+def quoted(value: str) -> str:
+    """`%q`."""
+    return f'"{value.translate(_ESCAPES)}"'
+
+
 def kind(value: Any) -> str:
     """What encoding/json calls it: `cannot unmarshal string into …`."""
     if isinstance(value, bool):

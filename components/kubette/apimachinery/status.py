@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.go_values import quoted
 
 OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to the latest version and try again"
 
@@ -81,10 +82,6 @@ def _details(resource_dot_group: str, name: str = "") -> dict[str, Any]:
     return details
 
 
-def _quote(name: str) -> str:
-    return '"' + name.replace("\\", "\\\\").replace('"', '\\"') + '"'
-
-
 def bad_request(message: str) -> ApiError:
     return ApiError(400, "BadRequest", message)
 
@@ -98,14 +95,14 @@ def forbidden(group_resource: str, name: str, why: str) -> ApiError:
     if not group_resource:
         message = f"forbidden: {why}"
     elif name:
-        message = f"{group_resource} {_quote(name)} is forbidden: {why}"
+        message = f"{group_resource} {quoted(name)} is forbidden: {why}"
     else:
         message = f"{group_resource} is forbidden: {why}"
     return ApiError(403, "Forbidden", message, _details(group_resource, name))
 
 
 def not_found(resource_dot_group: str, name: str) -> ApiError:
-    return ApiError(404, "NotFound", f"{resource_dot_group} {_quote(name)} not found", _details(resource_dot_group, name))
+    return ApiError(404, "NotFound", f"{resource_dot_group} {quoted(name)} not found", _details(resource_dot_group, name))
 
 
 def path_not_found() -> ApiError:
@@ -114,17 +111,17 @@ def path_not_found() -> ApiError:
 
 
 def already_exists(resource_dot_group: str, name: str) -> ApiError:
-    return ApiError(409, "AlreadyExists", f"{resource_dot_group} {_quote(name)} already exists", _details(resource_dot_group, name))
+    return ApiError(409, "AlreadyExists", f"{resource_dot_group} {quoted(name)} already exists", _details(resource_dot_group, name))
 
 
 def generate_name_conflict(resource_dot_group: str, name: str) -> ApiError:
     """The server could not find a free generated name in its few attempts."""
-    message = f"{resource_dot_group} {_quote(name)} already exists, the server was not able to generate a unique name for the object"
+    message = f"{resource_dot_group} {quoted(name)} already exists, the server was not able to generate a unique name for the object"
     return ApiError(409, "AlreadyExists", message, _details(resource_dot_group, name))
 
 
 def conflict(resource_dot_group: str, name: str, why: str = OPTIMISTIC_LOCK) -> ApiError:
-    message = f"Operation cannot be fulfilled on {resource_dot_group} {_quote(name)}: {why}"
+    message = f"Operation cannot be fulfilled on {resource_dot_group} {quoted(name)}: {why}"
     return ApiError(409, "Conflict", message, _details(resource_dot_group, name))
 
 
@@ -137,7 +134,7 @@ def invalid(kind_dot_group: str, name: str, errors: Sequence[FieldError]) -> Api
     """`Pod "web" is invalid: spec.containers: Required value`; several errors are listed in brackets, each once."""
     texts = list(dict.fromkeys(str(error) for error in errors))
     shown = texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
-    message = f"{kind_dot_group} {_quote(name)} is invalid" + (f": {shown}" if texts else "")
+    message = f"{kind_dot_group} {quoted(name)} is invalid" + (f": {shown}" if texts else "")
     details = _details(kind_dot_group, name)
     if errors:
         details["causes"] = [error.cause() for error in errors]

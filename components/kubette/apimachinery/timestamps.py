@@ -11,12 +11,12 @@ _FIRST, _LAST = -62135596800, 253402300799
 
 def format_time(seconds: float) -> str:
     """metav1.Time: whole seconds, `2026-01-02T03:04:05Z`."""
-    return datetime.fromtimestamp(int(seconds // 1), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.fromtimestamp(int(seconds // 1), UTC).isoformat().replace("+00:00", "Z")
 
 
 def format_micro_time(seconds: float) -> str:
     """metav1.MicroTime: always six decimals, `2026-01-02T03:04:05.000006Z`."""
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
 
 
 def parse_time(text: str) -> float:

@@ -59,8 +59,9 @@ def _element(item: Any, schema: Schema) -> str:
         if value is not None:
             keys[name] = value
     if not keys:
+        names = " ".join(map(go_values.quoted, schema.list_map_keys))
         raise TypedError(
-            f'associative list with keys has an element that omits key field "{schema.list_map_keys[0]}" (and doesn\'t have default value)'
+            f"associative list with keys has an element that omits all key fields [{names}] (and doesn't have default values for any key fields)"
         )
     return field_set.key_element(keys)
 

@@ -167,7 +167,7 @@ class Trail:
         """The patch as it came; YAML is shown as what it means."""
         if self._outcome.level >= Level.REQUEST:
             try:
-                self._record["requestObject"] = codec.decode_yaml(body) if "yaml" in media_type else event.as_json(body, False)
+                self._record["requestObject"] = codec.decode_yaml(body, []) if "yaml" in media_type else event.as_json(body, False)
             except codec.CodecError:
                 return  # the verb refuses it in a moment
 

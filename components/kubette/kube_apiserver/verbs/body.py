@@ -23,10 +23,9 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
     raw = await bodies.read(call.request)
     try:
         decoded = decode(call, raw, media_type, api_version, kind, field_validation != validation.IGNORE)
-        _check_names(decoded.obj)
+        check_names(decoded.obj)
     except (codec.CodecError, protobuf.ProtobufError) as error:
-        why = str(error).removeprefix("error converting YAML to JSON: ")
-        why = why if why.startswith(("yaml:", "proto:")) else f"couldn't get version/kind; json parse error: {why}"
+        why = unreadable(error)
         raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})") from None
     obj = decoded.obj
     if call.resource.kind.is_custom and schema is call.resource.schema:
@@ -48,11 +47,18 @@ def decode(call: Call, raw: bytes, media_type: str, api_version: str, kind: str,
     return codec.decode_object(raw, media_type, find_duplicates=find_duplicates)
 
 
-def _check_names(obj: Object) -> None:
-    """Raises CodecError for a version or kind that is no text."""
+def check_names(obj: Object) -> None:
+    """Raises CodecError for a version or kind that cannot be one."""
     for name in ("apiVersion", "kind"):
         if not isinstance(obj.get(name, ""), str | None):
             raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(obj[name])} into Go struct field .{name} of type string")
+    if (obj.get("apiVersion") or "").count("/") > 1:
+        raise codec.CodecError(f"unexpected GroupVersion string: {obj['apiVersion']}")
+
+
+def unreadable(error: ValueError) -> str:
+    why = str(error).removeprefix("error converting YAML to JSON: ")
+    return why if why.startswith(("yaml:", "proto:", "unexpected GroupVersion")) else f"couldn't get version/kind; json parse error: {why}"
 
 
 def _summary(raw: bytes) -> str:
@@ -80,7 +86,7 @@ def _why_not(call: Call, api_version: str, kind: str, wanted: str) -> str:
 
 
 def not_registered(api_version: str, kind: str) -> str:
-    return f'no kind "{kind}" is registered for version "{api_version}" in scheme "{SCHEME}"'
+    return f'no kind {go_values.quoted(kind)} is registered for version {go_values.quoted(api_version)} in scheme "{SCHEME}"'
 
 
 def conform(

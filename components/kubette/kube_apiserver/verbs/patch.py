@@ -47,23 +47,19 @@ class Change:
             else:
                 patched = patch.strategic_merge_patch(validation.copy(current), validation.overflowed(self.document, schema), schema)
         except patch.PatchError as error:
-            # Upstream keeps the cause of the first kind to itself.
-            raise (
-                ApiError(422, "Invalid", REJECTED)
-                if self.type == JSON_PATCH
-                else status.bad_request(str(error))
-                if error.is_malformed
-                else status.untyped(str(error))
-            ) from None
+            if self.type == JSON_PATCH:
+                raise ApiError(422, "Invalid", REJECTED) from None  # upstream keeps the cause to itself
+            raise (status.bad_request if error.is_malformed else status.untyped)(str(error)) from None
+        own = {"apiVersion": api_version, "kind": kind}
         if self.type == STRATEGIC:
-            patched["apiVersion"], patched["kind"] = api_version, kind  # the result is made into this type, whatever it says
+            # The result is made into this type, whichever it names.
+            patched |= {name: text for name, text in own.items() if isinstance(patched.get(name, ""), str)}
             shown = go_values.text(self.document)
         elif call.resource.kind.is_custom and schema is call.resource.schema:
             type_meta.check(patched, call.resource.kind)
             shown = keywords.canonical(patched).decode()
         else:
-            patched.setdefault("apiVersion", api_version)
-            patched.setdefault("kind", kind)
+            patched |= {name: text for name, text in own.items() if patched.get(name) in (None, "")}
             shown = codec.encode(dict(sorted(patched.items()))).decode()
 
         def refusal(why: str, error: validation.DecodeError | None) -> ApiError:
@@ -71,7 +67,11 @@ class Change:
                 why = validation.unstructured_words(error)
             return status.invalid("", "", [field_errors.invalid("patch", shown, why)])
 
-        if (patched["apiVersion"], patched["kind"]) != (api_version, kind):
+        if self.type != STRATEGIC and (patched["apiVersion"], patched["kind"]) != (api_version, kind):
+            try:
+                body.check_names(patched)
+            except codec.CodecError as error:
+                raise refusal(body.unreadable(error), None) from None
             raise refusal(body.not_registered(patched["apiVersion"], patched["kind"]), None)
         body.conform(call, patched, schema, field_validation, self.duplicates, refusal)
         return patched
@@ -161,8 +161,10 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
         lines = "".join(f"\n  {one}" for one in repeated)
         raise status.bad_request(f"error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:{lines}")
     if (config.get("apiVersion"), config.get("kind")) != (api_version, kind):
-        group, _, version = go_values.text(config.get("apiVersion") or "").rpartition("/")
-        raise status.bad_request(f"invalid object type: {group}/{version}, Kind={go_values.text(config.get('kind') or '')}")
+        given, named = (text if isinstance(text := config.get(name), str) else "" for name in ("apiVersion", "kind"))
+        given, named = ("", "") if given.count("/") > 1 else (given, named)
+        group, _, version = given.rpartition("/")
+        raise status.bad_request(f"invalid object type: {group}/{version}, Kind={named}")
     if field_validation == validation.WARN:
         for text in repeated:
             call.warn(text)

@@ -199,8 +199,8 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
         raise precondition_failed(call, name, "UID", uid, old_metadata.get("uid", ""))
     for field in ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation"):
         if field in old_metadata:
-            # An absent field is not a removal: what the server wrote stays; a different value is refused by validation.
-            if field == "generation" or field not in metadata:
+            # An absent field is not a removal: what the server wrote stays; so do its times. Another grace period is refused by validation.
+            if field in ("generation", "creationTimestamp", "deletionTimestamp") or field not in metadata:
                 metadata[field] = old_metadata[field]
         elif field == "generation":
             metadata.pop(field, None)

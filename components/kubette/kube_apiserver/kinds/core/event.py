@@ -82,8 +82,8 @@ class EventStrategy(Strategy):
 def _reported(obj: Object) -> Errors:
     """By whom, what and why."""
     controller = obj.get("reportingComponent") or ""
-    errors = [] if controller else [field_errors.required("reportingController")]
-    errors += [field_errors.invalid("reportingController", controller, text) for text in names.qualified_name(controller)]
+    errors = [] if controller else [field_errors.required("reportingComponent")]
+    errors += [field_errors.invalid("reportingComponent", controller, text) for text in names.qualified_name(controller)]
     for name, longest in _LENGTH_MAX.items():
         value = obj.get(name) or ""
         if not value and name != "message":

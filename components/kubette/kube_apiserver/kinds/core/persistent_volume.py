@@ -50,6 +50,7 @@ class PersistentVolumeStrategy(Strategy):
             spec["persistentVolumeReclaimPolicy"] = "Retain"
         spec.setdefault("volumeMode", "Filesystem")
         obj.setdefault("status", {}).setdefault("phase", "Pending")
+        pod_defaults.round_up(spec.get("capacity"))
         pod_defaults.default_volume_source(spec)
 
     def validate_spec(self, obj: Object) -> Errors:

@@ -32,6 +32,9 @@ class IngressClassStrategy(Strategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable((obj.get("spec") or {}).get("controller"), (old.get("spec") or {}).get("controller"), "spec.controller")
 
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        return self.validate_transition(obj, old) + self.validate_spec(obj)
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
         reference = spec.get("parameters")

@@ -1,11 +1,11 @@
 """Pure: the ranges that addresses of services come from."""
 
-import ipaddress
 from typing import Any
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -22,10 +22,10 @@ class ServiceCIDRStrategy(Strategy):
             return [field_errors.required("spec.cidrs", "at least one CIDR required")]
         errors: Errors = []
         for index, cidr in enumerate(cidrs):
-            try:
-                ipaddress.ip_network(cidr)
-            except ValueError:
-                text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+            if field_checks.network(cidr) is None:
+                errors.append(field_errors.invalid(child("spec.cidrs", index), cidr, field_checks.NOT_A_CIDR))
+            elif field_checks.cidr_warnings(cidr, ""):
+                text = "must not have bits set beyond the prefix length"
                 errors.append(field_errors.invalid(child("spec.cidrs", index), cidr, text))
         if not errors and len({":" in cidr for cidr in cidrs}) < len(cidrs):
             why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64"

@@ -60,7 +60,7 @@ def attribute_name(name: str, path: str) -> Errors:
 def raw_object(value: Any, path: str) -> Errors:
     if len(codec.encode(value)) > _PARAMETERS_BYTES_MAX:
         return [field_errors.too_long(path, _PARAMETERS_BYTES_MAX)]
-    return [] if isinstance(value, dict) else [field_errors.invalid(path, "<value omitted>", "must be a valid JSON object")]
+    return []
 
 
 def stamp(taint: Object, now: str) -> None:

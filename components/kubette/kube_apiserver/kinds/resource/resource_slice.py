@@ -75,7 +75,7 @@ class ResourceSliceStrategy(Strategy):
         gated_fields.drop_disabled(self.gated, obj, old, context.features)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return all_of(_ORIGIN, _PLACE, _one_place, _CONTENT, _places_of_devices)(obj["spec"], "spec")
+        return all_of(_ORIGIN, _OFFER)(obj["spec"], "spec")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = obj["spec"], old["spec"]
@@ -84,7 +84,7 @@ class ResourceSliceStrategy(Strategy):
         return errors + immutable(spec.get("nodeName"), before.get("nodeName"), "spec.nodeName")
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
-        return self.validate_transition(obj, old) + self.validate_spec(obj)
+        return _ORIGIN(obj["spec"], "spec") + self.validate_transition(obj, old) + _OFFER(obj["spec"], "spec")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
@@ -182,3 +182,4 @@ _CONTENT = struct(
     devices=each(all_of(_DEVICE, _properties), at_most(128), unique("name")),
     sharedCounters=each(struct(name=required(LABEL), counters=_COUNTERS), at_most(8), unique("name")),
 )
+_OFFER = all_of(_PLACE, _one_place, _CONTENT, _places_of_devices)

@@ -49,7 +49,7 @@ class StorageClassStrategy(Strategy):
 
 
 def driver_name(name: str, path: str) -> Errors:
-    return [field_errors.invalid(path, name, text) for text in names.qualified_name(name.lower())] if name else [field_errors.required(path)]
+    return [field_errors.invalid(path, name.lower(), text) for text in names.qualified_name(name.lower())] if name else [field_errors.required(path)]
 
 
 def fixed(obj: Object, old: Object, *fields: str) -> Errors:

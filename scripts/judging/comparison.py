@@ -1,0 +1,102 @@
+"""Our API server and upstream's, asked the same."""
+
+import asyncio
+import contextlib
+import json
+import random
+import ssl
+from collections import Counter
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
+
+import aiohttp
+
+from harness import api_answers, apiserver, odd_objects
+from harness.api_answers import Server, Specimen, steady
+from harness.api_in_process import Answer
+from kubette.apimachinery.schema import Schemas
+
+LEVELS = ("verdict", "result", "text")
+SHOWN_MAX = 240
+
+
+@contextlib.asynccontextmanager
+async def client(server: apiserver.Server) -> AsyncIterator[Server]:
+    tls = ssl.create_default_context(cafile=server.directory / "certs" / "apiserver.crt")
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the certificate that a server makes for itself is not
+    async with aiohttp.ClientSession(server.url, headers={"Authorization": f"Bearer {server.token}"}) as session:
+
+        async def send(
+            method: str, path: str, body: Any = None, *, content_type: str = "application/json", query: Any = None, **headers: str
+        ) -> Answer:
+            data = None if body is None else json.dumps(body, separators=(",", ":"))
+            async with session.request(method, path, data=data, params=query, headers={"Content-Type": content_type, **headers}, ssl=tls) as got:
+                return Answer(got.status, await got.json(), got.headers)
+
+        # No pod is admitted without its account, and no controller runs that would make it.
+        await send("POST", "/api/v1/namespaces", {"metadata": {"name": "default"}})
+        await send("POST", "/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": "default"}})
+        yield send
+
+
+def _levels(answer: Answer) -> tuple[Any, ...]:
+    if answer.status < 400:
+        return answer.status, steady(answer.body), sorted(answer.warnings)
+    causes = {(cause.get("field"), cause.get("reason")) for cause in answer.body.get("details", {}).get("causes", ())}
+    return answer.status, causes or answer.body.get("reason"), (steady(answer.body["message"]), sorted(answer.warnings))
+
+
+class Tally:
+    def __init__(self) -> None:
+        self._agreed: dict[str, Counter[int]] = {}  # by way: how many answers agreed on how many levels
+        self._differences: list[tuple[int, str]] = []
+
+    def add(self, way: str, what: str, ours: Answer, real: Answer) -> None:
+        level = [*(one == other for one, other in zip(_levels(ours), _levels(real), strict=True)), False].index(False)
+        self._agreed.setdefault(way, Counter())[level] += 1
+        if level < len(LEVELS):
+            texts = [
+                f"{one.status} {json.dumps(steady(one.body['message'] if one.status >= 400 else one.body))} {one.warnings}" for one in (ours, real)
+            ]
+            begin = max(0, [*map(str.__eq__, *texts), False].index(False) - SHOWN_MAX // 4)
+            first, second = (text[begin:][:SHOWN_MAX] for text in texts)
+            self._differences.append((level, f"{LEVELS[level]}: {way} {what[:SHOWN_MAX]}\n  ours {first}\n  real {second}"))
+
+    def report(self, shown: int) -> str:
+        lines = [text for _, text in sorted(self._differences)[:shown]]
+        lines.append(f"{'way':10}{'asked':>7}" + "".join(f"{level:>9}" for level in LEVELS))
+        for way, counts in self._agreed.items():
+            shares = (sum(count for agreed, count in counts.items() if agreed > level) / counts.total() for level in range(len(LEVELS)))
+            lines.append(f"{way:10}{counts.total():7}" + "".join(f"{100 * share:9.2f}" for share in shares))
+        return "\n".join(lines)
+
+
+async def compare_resources(servers: Sequence[Server], tally: Tally) -> None:
+    """What `kubectl api-resources` is made of."""
+    served: list[dict[str, Any]] = [{}, {}]
+    for server, found in zip(servers, served, strict=True):
+        for root in ("/api", "/apis"):
+            answer = await server("GET", root, Accept="application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")
+            for group in answer.body["items"]:
+                for version in group["versions"]:
+                    for one in version["resources"]:
+                        found[f"{one['resource']}.{version['version']}.{group['metadata'].get('name', '')}"] = Answer(200, one, answer.headers)
+    absent = Answer(404, {"message": "not served"}, answer.headers)
+    for name in served[0] | served[1]:
+        tally.add("resources", name, *(found.get(name, absent) for found in served))
+
+
+async def compare_kind(servers: Sequence[Server], tally: Tally, specimen: Specimen, schemas: Schemas, seed: int, changes: int) -> None:
+    """The same seed makes the same changes of a kind, whichever others are asked."""
+    kind = specimen.kind
+    rng, schema = random.Random(f"{seed} {kind.gvk}"), schemas.for_gvk(*kind.gvk)
+    for way in api_answers.WAYS:
+        for _ in range(changes):
+            changed, path = odd_objects.odd(rng, specimen.obj, schema)
+            [change] = odd_objects.json_patch(rng, changed, path)
+            answers = await asyncio.gather(*(specimen.ask(server, way, changed) for server in servers))
+            tally.add(way, f"{kind.kind} {change['path']} = {json.dumps(change['value'])}", *answers)
+        if way == "create":
+            await asyncio.gather(*map(specimen.store, servers))
+    tally.add("table", kind.kind, *await asyncio.gather(*(specimen.ask(server, "table", {}) for server in servers)))
+    await asyncio.gather(*map(specimen.remove, servers))

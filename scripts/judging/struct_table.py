@@ -1,0 +1,53 @@
+"""Makes `apimachinery/go_structs.json` of upstream's kube-apiserver; `apimachinery/go_structs.py` says what it holds.
+
+Upstream has each struct twice: as a version of the API, and as the server's own. Fields of the same name in Go are the same field.
+"""
+
+import json
+import re
+from pathlib import Path
+
+from judging.go_types import BOOL, MAP, POINTER, SLICE, STRING, STRUCT, Program, Type
+from kubette.api.kinds import KINDS
+
+# Structs that JSON shows as one value, and how they look when nothing was said.
+_SCALARS = {"Quantity": "0", "IntOrString": 0, "Time": None, "MicroTime": None, "RawExtension": None, "FieldsV1": None, "Duration": "0s"}
+_ZEROS = {BOOL: False, STRING: "", **dict.fromkeys(range(2, 15), 0)}
+_PLAIN = re.compile(r"(\[\]|map\[string\])*(string|bool|u?int\d+|float64)")
+
+
+def made_of(program: Path) -> str:
+    structs = {(found.package, found.name): found for found in Program(program).structs()}
+    table: dict[str, list[list[object]]] = {}
+    for kind in KINDS:
+        group = kind.group.partition(".")[0] or "core"
+        served, own = structs.get((f"k8s.io/api/{group}/{kind.version}", kind.kind)), structs.get((f"k8s.io/kubernetes/pkg/apis/{group}", kind.kind))
+        if served and own and kind.gv == kind.stored_gv:
+            _add(table, served, own)
+    return "{\n" + ",\n".join(f'"{name}":{json.dumps(table[name], separators=(",", ":"))}' for name in sorted(table)) + "\n}\n"
+
+
+def _add(table: dict[str, list[list[object]]], served: Type, own: Type) -> str:
+    name = f"{served.package.split('/')[-2]}.{served.name}"
+    if name in table:
+        return name
+    rows = table[name] = []
+    twins = {field.name: field for field in served.fields()}
+    for field in own.fields():
+        twin, inner = twins.get(field.name), field.type.innermost
+        has_fields = twin and inner.kind == twin.type.innermost.kind == STRUCT and inner.name not in _SCALARS
+        below = _add(table, twin.type.innermost, inner) if has_fields else ""
+        zero = _SCALARS.get(inner.name, {}) if field.type.kind == STRUCT else _ZEROS.get(field.type.kind)
+        source = twin.json if twin else field.name[0].lower() + field.name[1:]
+        shape = {MAP: "map", SLICE: "list"}.get(field.type.kind, "")
+        rows.append([field.json, source, zero, below, shape, field.omits_empty, _named_type(twin.type) if twin else ""])
+        while len(rows[-1]) > 3 and not rows[-1][-1]:
+            rows[-1].pop()
+    return name
+
+
+def _named_type(found: Type) -> str:
+    """Where the schema cannot tell it."""
+    found = found.element if found.kind == POINTER else found
+    is_of_structs = found.kind == STRUCT or (found.innermost.kind == STRUCT and str(found).startswith("[]"))
+    return "" if is_of_structs or _PLAIN.fullmatch(str(found)) else str(found)
