@@ -195,6 +195,7 @@ _POINTERS = frozenset(
         "TypedObjectReference.namespace",
         "ValidatingWebhook.timeoutSeconds",
         "ValidationRule.reason",
+        "Validation.reason",
         "VolumeNodeResources.count",
     ]
 )

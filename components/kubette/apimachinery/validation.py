@@ -65,7 +65,7 @@ def strict_decoding_error(errors: list[str]) -> str:
 
 def cannot_be_handled(kind: str, version: str, why: str, given_kind: str = "") -> str:
     """The 400 around a decode error: `Deployment in version "v1" cannot be handled as a Deployment: …`."""
-    return f'{given_kind or kind} in version "{version}" cannot be handled as a {kind}: {why}'
+    return f"{given_kind or kind} in version {go_values.quoted(version)} cannot be handled as a {kind}: {why}"
 
 
 def _go_type(schema: Schema) -> str:
@@ -86,6 +86,8 @@ def _go_type(schema: Schema) -> str:
             return f"{schema.package}.{schema.name}"
         case "int-or-string":
             return "int32"
+        case "any" if schema.name:
+            return f"{schema.package}.{schema.name}"
     return "string"
 
 
@@ -96,7 +98,9 @@ def _mismatch(value: Any, schema: Schema, struct: Schema, path: str) -> DecodeEr
         kind = f"number {value}"
     fields = re.sub(r"\[\d+\]|\0[^\0]*\0", "", path)
     name = fields.rpartition(".")[2]
-    wanted = go_structs.named_type(f"{struct.group}.{struct.name}", name) if struct.properties.get(name) is schema else ""
+    wanted = go_structs.named_type(f"{struct.group}.{struct.name}", name)
+    if struct.properties.get(name) is not schema:  # one of its items
+        wanted = wanted.partition("]")[2]
     return DecodeError(
         f"json: cannot unmarshal {kind} into Go struct field {struct.name}.{fields} of type {wanted or _go_type(schema)}", value, schema
     )
@@ -157,10 +161,12 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) 
 
 def _is_omitted(name: str, value: Any, field: Schema, owner: Schema) -> bool:
     """Whether an empty value of this field is left out when it is encoded again."""
+    if field.type in ("time", "micro-time"):
+        return True
     if name in owner.required:
         return False
     if value == "":
-        return not empty_fields.keeps_empty_string(owner.name, name) and field.type in ("string", "time")
+        return not empty_fields.keeps_empty_string(owner.name, name) and field.type == "string"
     if isinstance(value, bool | int):
         return not empty_fields.keeps_zero(owner.name, name)
     return field.type in ("array", "map") and not empty_fields.keeps_empty_list(owner.name, name)
@@ -286,6 +292,8 @@ def _time(value: Any, schema: Schema, struct: Schema, path: str) -> str:
     except ValueError as error:
         text = str(error)
         raise DecodeError(text.replace("04:05Z07", "04:05.000000Z07") if is_micro else text) from None
+    if value.startswith("0001-01-01T00:00:00"):
+        return ""  # what Go writes for no time
     if is_micro:
         # A float of today's seconds has less than microsecond precision to spare: keep what is already in the canonical form.
         return value if re.fullmatch(r".{19}\.\d{6}Z", value) else timestamps.format_micro_time(seconds)
