@@ -21,6 +21,7 @@ DECIMAL_SI = "DecimalSI"
 BINARY_SI = "BinarySI"
 DECIMAL_EXPONENT = "DecimalExponent"
 
+_LENGTH_MAX = 1000  # with it, and a bound on the exponent, no quantity takes long to compute
 FORMAT_ERROR = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 
 
@@ -81,6 +82,8 @@ def parse(text: Any) -> Quantity:
     if isinstance(text, bool) or not isinstance(text, str | int | float):
         raise ValueError(FORMAT_ERROR)
     text = str(text)
+    if len(text) > _LENGTH_MAX:
+        raise ValueError("unable to parse numeric part of quantity")
     matched = _QUANTITY.fullmatch(text)
     if matched is None or not (matched[2] or matched[3]):
         if re.fullmatch(r"[+-]?[0-9.]+[eEinumkKMGTP]+[-+]?[0-9]*", text) and text.count(".") <= 1:
@@ -89,7 +92,7 @@ def parse(text: Any) -> Quantity:
     sign, whole, fraction, suffix = matched[1], matched[2] or "", matched[3] or "", matched[4] or ""
     digits = int((whole + fraction) or "0")
     if suffix[:1] in ("e", "E") and len(suffix) > 1 and suffix != "Ei":
-        family, ten, two = DECIMAL_EXPONENT, min(int(suffix[1:]), 64), 0
+        family, ten, two = DECIMAL_EXPONENT, min(max(int(suffix[1:]), -2 * _LENGTH_MAX), 64), 0
     elif suffix in _BINARY_EXPONENT:
         family, ten, two = BINARY_SI, 0, _BINARY_EXPONENT[suffix]
     else:

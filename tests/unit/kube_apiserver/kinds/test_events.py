@@ -37,7 +37,7 @@ async def test_events_of_old_need_no_more_than_their_object(api: Api) -> None:
     event = {"metadata": {"name": "a"}, "involvedObject": {"kind": "Pod", "name": "web", "namespace": "default"}}
     assert (await api("POST", OLD, event)).status == 201
     with_time = event | {"eventTime": WHOLE["eventTime"], "action": "x" * 129, "reason": "Moved", "reportingInstance": "r"}
-    assert [text.partition(":")[0] for text in fields(await api("POST", OLD, with_time))] == ["reportingController"] * 3 + ["action"]
+    assert [text.partition(":")[0] for text in fields(await api("POST", OLD, with_time))] == ["reportingComponent"] * 3 + ["action"]
 
 
 async def test_the_core_group_takes_any_name(api: Api) -> None:

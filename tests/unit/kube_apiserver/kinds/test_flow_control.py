@@ -51,7 +51,7 @@ def test_a_hand_must_fit_its_number() -> None:
 
 def test_a_schema_reads_as_kubectl_get_prints_it() -> None:
     schema = flow_control.flow_schemas()[0]
-    stored = created("flowschemas", schema) | {"status": flow_control.found_status(schema, NOW)}
+    stored = created("flowschemas", schema) | {"status": {"conditions": [flow_control.dangling(schema, NOW, is_found=True)]}}
     stored["metadata"]["creationTimestamp"] = NOW
     _, [row] = strategy("flowschemas").table([stored], 1_767_225_600.0)
     assert row["cells"] == ["exempt", "exempt", 1, "<none>", "0s", "False"]

@@ -46,5 +46,5 @@ class StorageVersionMigrationStrategy(Strategy):
         return errors + [field_errors.invalid("status.conditions", status.get("conditions"), why) for why in problems]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        resource = obj["spec"]["resource"]
-        return [cells.name(obj), f"{resource['resource']}.{resource.get('group', '')}".removesuffix(".")]
+        resource = cells.spec(obj).get("resource", {})
+        return [cells.name(obj), f"{resource.get('resource', '')}.{resource.get('group', '')}".removesuffix(".")]
