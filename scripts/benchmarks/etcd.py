@@ -18,7 +18,7 @@ from pathlib import Path
 
 import psutil
 
-from benchmarks import grpc_load
+from benchmarks import grpc_load, table
 from benchmarks.grpc_load import Channel, LoadError
 
 PUT, RANGE, TXN, WATCH = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
@@ -319,24 +319,14 @@ def measure(quick: bool, big: bool) -> bool:
 def _print_table(measured: dict[str, Measurement], sizes: Sizes) -> bool:
     words = {name: getattr(sizes, name) for name in ("ranged", "kilobytes")}
     real = measured.get("real")
-    table = [("", "ours", "real", "ours ÷ real", "target")]
+    lines = [("", "ours", "real", "ours ÷ real", "target")]
     for name, row in ROWS.items():
         if name not in measured["ours"].figures:
             continue
         ours, theirs = measured["ours"].figures[name], real.figures[name] if real else None
         ratio = f"{ours / theirs:.2f}" if theirs and theirs > 0.1 else ""
-        table.append((row.title.format(**words), _shown(ours, row.unit), _shown(theirs, row.unit), ratio, row.verdict(ours, theirs)))
-    widths = [max(len(line[column]) for line in table) for column in range(len(table[0]))]
-    for place, line in enumerate(table):
-        print("| " + " | ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)) + " |")
-        if place == 0:
-            print("|" + "|".join("-" * (width + 2) for width in widths) + "|")
+        lines.append((row.title.format(**words), table.shown(ours, row.unit), table.shown(theirs, row.unit), ratio, row.verdict(ours, theirs)))
+    table.show(lines)
     busiest = max(each.client_cores for each in measured.values())
     print(f"\nThe busiest load process used {busiest:.2f} of a core.", flush=True)
-    return not any("MISSED" in line[-1] for line in table)
-
-
-def _shown(value: float | None, unit: str) -> str:
-    if value is None:
-        return "-"
-    return f"{value:,.0f} {unit}" if value >= 100 else f"{value:.2f} {unit}"
+    return not any("MISSED" in line[-1] for line in lines)

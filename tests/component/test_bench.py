@@ -33,3 +33,11 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
         assert number.fullmatch(ours), f"{title}: {done.stdout}"
         assert number.fullmatch(real), f"{title}: {done.stdout}"
     assert re.search(r"The busiest load process used [\d.]+ of a core", done.stdout), done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.needs("kube-apiserver")
+def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
+    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick"], capture_output=True, text=True, timeout=500)
+    for title in ("start", "ConfigMaps: patch", "pods: create", "pods: list of 10, Protobuf", "custom: get", "custom: 3 watchers", "CRD of"):
+        assert re.search(rf"^\| {title}[^|]*\| \d[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr

@@ -1,0 +1,262 @@
+"""The API server measured beside upstream's, each over its own etcd, and beside that of another checkout: in one run, turn by turn, as medians.
+
+All are started with the same flags and as the same release, and asked by one client process over TLS and HTTP/1.1.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import statistics
+import tempfile
+import time
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import orjson
+import psutil
+import uvloop
+
+from benchmarks import table
+from harness import apiserver, judges
+
+Object = dict[str, Any]
+CLIENTS = 32
+JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
+DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+TIMEOUT_S = 300.0
+
+
+@dataclass(frozen=True, slots=True)
+class Sizes:
+    """Each round creates `requests` objects of each kind: together they are the list."""
+
+    rounds: int = 5
+    requests: int = 1000
+    watchers: int = 100
+    events: int = 50
+    definition_bytes: int = 1_000_000
+
+
+QUICK = Sizes(rounds=1, requests=10, watchers=3, events=3, definition_bytes=10_000)
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """`ratio` bounds ours ÷ real: from below for rates, from above for times. `most` bounds ours itself."""
+
+    title: str
+    unit: str
+    ratio: float = 0.0
+    most: float = 0.0
+
+    def verdict(self, ours: float, real: float | None) -> str:
+        if self.most:
+            target, is_met = f"≤ {self.most:g} {self.unit}", ours <= self.most
+        elif not (self.ratio and real):
+            return ""
+        elif self.unit == "1/s":
+            target, is_met = f"≥ {self.ratio:g} × real", ours >= self.ratio * real
+        else:
+            target, is_met = f"≤ {self.ratio:g} × real", ours <= self.ratio * real
+        return f"{target}: {'met' if is_met else 'MISSED'}"
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    title: str
+    path: str
+    sample: Object
+    is_custom: bool = False
+
+
+_CONTAINER = {"name": "web", "image": "nginx", "ports": [{"containerPort": 80}], "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}}}
+_WIDGET = {"apiVersion": "example.com/v1", "kind": "Widget", "spec": {"part0": {"min": 1, "max": 2, "text": "x" * 200}}}
+KINDS = (
+    Kind("ConfigMaps", "/api/v1/namespaces/bench/configmaps", {"apiVersion": "v1", "kind": "ConfigMap", "data": {"key": "x" * 200}}),
+    Kind("pods", "/api/v1/namespaces/bench/pods", {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [_CONTAINER]}}),
+    Kind("custom", "/apis/example.com/v1/namespaces/bench/widgets", _WIDGET, is_custom=True),
+)
+
+
+def definition(kind: str, size: int = 0) -> Object:
+    """A CRD of about `size` bytes. As in published ones, descriptions are most of it, and there is a rule in every three kilobytes; no two are the same."""
+
+    def part(number: int) -> Object:
+        types = {"min": "integer", "max": "integer", "text": "string", **{f"option{each}": "boolean" for each in range(5)}}
+        properties = {name: {"type": one, "description": "What this field is for. " * 14} for name, one in types.items()}
+        return {
+            "type": "object",
+            "properties": properties,
+            "x-kubernetes-validations": [{"rule": f"self.min <= self.max + {number} && self.text != '{kind}'"}],
+        }
+
+    spec = {"type": "object", "properties": {f"part{number}": part(number) for number in range(1 + size // len(orjson.dumps(part(0))))}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}}
+    names = {"kind": kind, "plural": f"{kind.lower()}s"}
+    return {
+        "metadata": {"name": f"{names['plural']}.example.com"},
+        "spec": {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]},
+    }
+
+
+class Measurement:
+    """One server, and its figures of every round."""
+
+    def __init__(self, server: apiserver.Server, session: aiohttp.ClientSession, sizes: Sizes) -> None:
+        self._process, self._session, self._sizes = psutil.Process(server.process.pid), session, sizes
+        self.figures: dict[Row, list[float]] = defaultdict(list)
+        self.has_custom_kinds = False
+
+    async def _ask(self, method: str, path: str, body: Object | None = None, accept: str = JSON) -> bytes:
+        headers = {"Accept": accept, "Content-Type": "application/merge-patch+json" if method == "PATCH" else JSON}
+        async with self._session.request(method, path, data=body and orjson.dumps(body), headers=headers) as answer:
+            content = await answer.read()
+            if not answer.ok:
+                raise RuntimeError(f"{method} {answer.url}: {answer.status} {content[:500]!r}")
+            return content
+
+    async def _serves(self, path: str, accept: str = JSON) -> bool:
+        async with self._session.get(f"{path}?limit=1", headers={"Accept": accept}) as answer:
+            await answer.read()
+            return answer.ok
+
+    async def prepare(self) -> None:
+        await self._ask("POST", "/api/v1/namespaces", {"metadata": {"name": "bench"}})
+        await self._ask("POST", "/api/v1/namespaces/bench/serviceaccounts", {"metadata": {"name": "default"}})
+        # An older checkout lists definitions, and takes none.
+        self.has_custom_kinds = b'"create"' in await self._ask("GET", DEFINITIONS.rpartition("/")[0])
+        if self.has_custom_kinds:
+            await self._define(definition("Widget"))
+
+    async def _define(self, wanted: Object) -> None:
+        await self._ask("POST", DEFINITIONS, wanted)
+        async with asyncio.timeout(TIMEOUT_S):
+            while not await self._serves(f"/apis/example.com/v1/{wanted['spec']['names']['plural']}"):  # noqa: ASYNC110  # as a client finds out
+                await asyncio.sleep(0.01)
+
+    async def _rate(self, title: str, ratio: float, names: Sequence[str], one: Callable[[str], Awaitable[bytes]]) -> None:
+        left = iter(names)
+
+        async def client() -> None:
+            for name in left:
+                await one(name)
+
+        began, used = time.monotonic(), sum(self._process.cpu_times()[:2])
+        await asyncio.gather(*(client() for _ in range(CLIENTS)))
+        self.figures[Row(f"{title}, {CLIENTS} clients", "1/s", ratio)].append(len(names) / (time.monotonic() - began))
+        self.figures[Row(f"{title}, server's CPU for one", "ms")].append((sum(self._process.cpu_times()[:2]) - used) / len(names) * 1000)
+
+    async def requests(self, kind: Kind, turn: int) -> None:
+        names, label = [f"o-{turn}-{number}" for number in range(self._sizes.requests)], {"metadata": {"labels": {"patched": "yes"}}}
+        await self._rate(f"{kind.title}: create", 1.5, names, lambda name: self._ask("POST", kind.path, {**kind.sample, "metadata": {"name": name}}))
+        await self._rate(f"{kind.title}: get", 1.5, names, lambda name: self._ask("GET", f"{kind.path}/{name}"))
+        await self._rate(f"{kind.title}: patch", 1.0, names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label))
+
+    async def lists(self, kind: Kind, turn: int) -> None:
+        title = f"{kind.title}: list of {self._sizes.rounds * self._sizes.requests:,}"
+        for accept, named in ((JSON, title), (PROTOBUF, f"{title}, Protobuf")):
+            if await self._serves(kind.path, accept):
+                began = time.monotonic()
+                await self._ask("GET", kind.path, accept=accept)
+                took_ms = (time.monotonic() - began) * 1000
+                self.figures[Row(named, "ms", 1.0)].append(took_ms)
+                if accept == PROTOBUF and not turn:  # ours keeps what it has encoded, which the median would hide
+                    self.figures[Row(f"{named}, the first", "ms")].append(took_ms)
+
+    async def watches(self, kind: Kind, turn: int) -> None:
+        """From sending a patch until a watcher has its event."""
+        now = orjson.loads(await self._ask("GET", f"{kind.path}?limit=1"))["metadata"]["resourceVersion"]
+        delays_ms: list[float] = []
+
+        async def hear(stream: aiohttp.ClientResponse, began: float) -> None:
+            line = await stream.content.readline()
+            delays_ms.append((time.monotonic() - began) * 1000)
+            if not line.startswith(b'{"type":"MODIFIED"'):
+                raise RuntimeError(f"watch of {stream.url}: {line[:500]!r}")
+
+        async with contextlib.AsyncExitStack() as stack:
+            path = f"{kind.path}?watch=true&resourceVersion={now}"
+            streams = [await stack.enter_async_context(self._session.get(path)) for _ in range(self._sizes.watchers)]
+            for event in range(self._sizes.events):
+                change, began = {"metadata": {"labels": {"event": str(event)}}}, time.monotonic()
+                await asyncio.gather(self._ask("PATCH", f"{kind.path}/o-{turn}-0", change), *(hear(stream, began) for stream in streams))
+        percentiles = statistics.quantiles(delays_ms, n=100, method="inclusive")
+        for rank in (50, 99):
+            self.figures[Row(f"{kind.title}: {self._sizes.watchers} watchers, p{rank}", "ms", 1.0)].append(percentiles[rank - 1])
+
+    async def large_definition(self, turn: int) -> None:
+        wanted, began = definition(f"Large{turn}", self._sizes.definition_bytes), time.monotonic()
+        await self._define(wanted)
+        title = f"CRD of {self._sizes.definition_bytes / 1e6:g} MB with CEL rules, from sending to served"
+        self.figures[Row(title, "s", most=1.0)].append(time.monotonic() - began)
+
+    def memory(self) -> None:
+        self.figures[Row("resident at the end", "MB")].append(self._process.memory_info().rss / 2**20)
+
+
+async def _started(stack: contextlib.AsyncExitStack, program: list[str], etcd_program: list[str], sizes: Sizes) -> Measurement:
+    """Started once for each round, each time on a part of etcd that is empty; the last one stays."""
+    directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
+    etcd = stack.enter_context(apiserver.running_etcd(directory, etcd_program))
+    running, starts_s = stack.enter_context(contextlib.ExitStack()), []
+    for turn in range(sizes.rounds):
+        running.close()
+        began = time.monotonic()
+        server = running.enter_context(apiserver.running(directory, [f"--etcd-prefix=/registry{turn}"], etcd, program=program))
+        starts_s.append(time.monotonic() - began)
+    headers = {"Authorization": f"Bearer {server.token}", "Accept-Encoding": "identity"}
+    session = aiohttp.ClientSession(server.url, headers=headers, connector=aiohttp.TCPConnector(ssl=False, limit=0))
+    measurement = Measurement(server, await stack.enter_async_context(session), sizes)
+    measurement.figures[Row("start, until /readyz", "s")] = starts_s
+    await measurement.prepare()
+    return measurement
+
+
+async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Sizes) -> dict[str, dict[Row, float]]:
+    async with contextlib.AsyncExitStack() as stack:
+        servers = {name: await _started(stack, *both, sizes) for name, both in programs.items()}
+        turns = list(itertools.product(range(sizes.rounds), servers.values()))  # close together: the machine's mood is the same for all
+        for kind, step, (turn, each) in itertools.product(KINDS, (Measurement.requests, Measurement.lists, Measurement.watches), turns):
+            if each.has_custom_kinds or not kind.is_custom:
+                await step(each, kind, turn)
+        for turn, each in turns:
+            if each.has_custom_kinds:
+                await each.large_definition(turn)
+        for each in servers.values():
+            each.memory()
+    return {name: {row: statistics.median(values) for row, values in each.figures.items()} for name, each in servers.items()}
+
+
+def measure(quick: bool, other: Path | None) -> bool:
+    """Print the table; answers whether every bound holds. `other` is another checkout, whose programs run with this one's libraries."""
+    programs = {"ours": (apiserver.ours_of_its_release(), apiserver.OURS)}
+    if other is not None:
+        if not (other / "components/kubette/kube_apiserver").is_dir():
+            raise SystemExit(f"cannot measure beside {other}: it is no checkout of kubette")
+        there = ["env", f"PYTHONPATH={other.resolve() / 'components'}"]
+        programs["other"] = ([*there, *apiserver.ours_of_its_release()], [*there, *apiserver.OURS])
+    if not (missing := judges.missing("kube-apiserver", "etcd")):
+        programs["real"] = (apiserver.real(), apiserver.real("etcd"))
+    sizes = QUICK if quick else Sizes()
+    print(
+        f"kube-apiserver, ours beside the real one ({missing or apiserver.REAL_RELEASE}); {psutil.cpu_count()} cores, median of {sizes.rounds}\n",
+        flush=True,
+    )
+    figures = uvloop.run(_measured(programs, sizes))
+    lines = [("", *figures, "ours ÷ real", "target")]
+    for row, ours in figures["ours"].items():
+        real = figures.get("real", {}).get(row)
+        lines.append(
+            (
+                row.title,
+                *(table.shown(each.get(row), row.unit) for each in figures.values()),
+                f"{ours / real:.2f}" if real else "",
+                row.verdict(ours, real),
+            )
+        )
+    table.show(lines)
+    return not any("MISSED" in line[-1] for line in lines)
