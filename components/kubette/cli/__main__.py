@@ -26,6 +26,7 @@ COMMANDS = {
     "lab": "Exercises on a running cluster: lab list|start|hint|check|solve|reset [NAME]",
     "trace": "What happened to a pod, step by step: trace pod/NAME",
     "why": "Which nodes refuse a pod, and how the others are scored: why pod/NAME",
+    "scale-test": "Put load on a cluster in steps, and measure its service levels: scale-test FILE",
     "kubeconfig": "Print the administrator's kubeconfig, or its path",
     "list": "List the clusters",
     "versions": "List the Kubernetes releases a cluster can be of: versions [LINE]",
@@ -57,7 +58,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(name: str, words: list[str]) -> int:
-    command = importlib.import_module(f"kubette.cli.{name}")
+    command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
     flag_set = command.flags()
     try:
         options = command.parse(words) if hasattr(command, "parse") else flag_set.parse(words)
