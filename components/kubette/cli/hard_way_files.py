@@ -54,7 +54,7 @@ def tree(cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: dict
     """All that `machine` needs. `units` is unit name → text, `pairs` what `hard_way_certificates.issue` made; the key is that of the whole cluster."""
     made = Tree()
     for unit in units_of(machine):
-        made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit])
+        made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit].replace(spec.POD_NETWORK, cluster.pod_network))
         made.links[f"{UNITS_DIRECTORY}/multi-user.target.wants/{unit}"] = f"/{UNITS_DIRECTORY}/{unit}"
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
@@ -103,7 +103,7 @@ def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs
     made.add_yaml("var/lib/kubelet/kubeconfig", _kubeconfig(cluster.endpoint, f"system:node:{machine.name}", pairs, own), 0o600)
     made.add_yaml("var/lib/kubelet/kubelet-config.yaml", kubelet_configuration(cluster, machine))
     made.add_yaml("var/lib/kube-proxy/kubeconfig", _kubeconfig(cluster.endpoint, "system:kube-proxy", pairs, "kube-proxy"), 0o600)
-    made.add_yaml("var/lib/kube-proxy/kube-proxy-config.yaml", proxy_configuration())
+    made.add_yaml("var/lib/kube-proxy/kube-proxy-config.yaml", proxy_configuration(cluster))
 
 
 def encryption_configuration(key: bytes) -> dict[str, Any]:
@@ -150,12 +150,12 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
     }
 
 
-def proxy_configuration() -> dict[str, Any]:
+def proxy_configuration(cluster: spec.Cluster) -> dict[str, Any]:
     """The mode is left to kube-proxy: iptables where the machine has that program."""
     return {
         "kind": "KubeProxyConfiguration",
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "clientConnection": {"kubeconfig": "/var/lib/kube-proxy/kubeconfig"},
         "mode": "",
-        "clusterCIDR": spec.POD_NETWORK,
+        "clusterCIDR": cluster.pod_network,
     }

@@ -10,6 +10,7 @@ from kubette.cli.errors import CommandError
 from kubette.machines import layout, namespaces
 
 SPACE_BYTES_MIN = 200 << 20
+MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started
 HOST_ADDRESS = "127.0.0.1"
 LISTEN_BACKLOG = 1024
 PORTS_TRIED_MAX = 100
@@ -27,6 +28,14 @@ def check_folder(folder: Path) -> None:
     if free < SPACE_BYTES_MIN:
         raise CommandError(
             f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} MB; KUBETTE_HOME names another place"
+        )
+
+
+def check_memory(machines: int) -> None:
+    total = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    if machines * MACHINE_BYTES_MIN > total:
+        raise CommandError(
+            f"{machines} machines need more than {machines * MACHINE_BYTES_MIN >> 20} MB of memory, and this computer has {total >> 20} MB; --hollow-nodes need next to none"
         )
 
 

@@ -61,7 +61,7 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
         "apiVersion": version,
         "kind": "ClusterConfiguration",
         "kubernetesVersion": cluster.kubernetes_version,
-        "networking": {"podSubnet": spec.POD_NETWORK},
+        "networking": {"podSubnet": cluster.pod_network},
         "apiServer": {
             "certSANs": ["127.0.0.1", "localhost", spec.LOAD_BALANCER_ADDRESS],
             "extraArgs": AUDIT_FLAGS if is_old else [{"name": name, "value": value} for name, value in AUDIT_FLAGS.items()],

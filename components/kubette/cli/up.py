@@ -8,7 +8,7 @@ import shutil
 import signal
 from typing import Any, NoReturn
 
-from kubette.cli import common_flags, diagnosis, down, host_checks, kubeconfig_file, next_steps, surroundings
+from kubette.cli import common_flags, diagnosis, down, hollow_nodes, host_checks, kubeconfig_file, next_steps, surroundings
 from kubette.cli.bring_up import BringUp
 from kubette.cli.errors import CommandError, PhaseError
 from kubette.cli.hard_way import HardWay
@@ -25,6 +25,8 @@ def flags() -> FlagSet:
     flag_set = common_flags.flag_set("up", "Start a cluster. The first time it is created; later its machines are booted.")
     flag_set.int("control-planes", 1, "Machines that run the control plane, etcd included.")
     flag_set.int("workers", 2, "Machines that run pods alone.")
+    flag_set.int("hollow-nodes", 0, "Further nodes without machines, whose pods run in name only. Remembered, and can change at each start.")
+    flag_set.string("hollow-config", "", "A file of pools of hollow nodes, and of stages in their life and their pods'. Remembered.")
     flag_set.string("kubernetes-version", version.DEFAULT_VERSION, "The Kubernetes release of a new cluster.")
     flag_set.int("api-port", spec.API_PORT, "The host's loopback port of the API.")
     flag_set.string("style", "kubeadm", "How the cluster is set up: kubeadm, or systemd (all processes are units, as in Kubernetes The Hard Way).")
@@ -72,8 +74,11 @@ def run(options: Any) -> int:
     is_new = not place.exists()
     cluster = wanted if is_new else _existing(place, wanted, options.changed)
     cluster = _connected(cluster, options)
+    cluster = spec.with_hollow_nodes(cluster, options.hollow_nodes if "hollow-nodes" in options.changed else cluster.hollow_nodes)
+    hollow = hollow_nodes.read(place, cluster, options.hollow_config)
     if cluster.has_containerd and (refusal := real_node.refusal()):
         raise CommandError(refusal)
+    host_checks.check_memory(len(cluster.machines))
     host_checks.check_rights()
     chosen = options.api_port if "api-port" in options.changed else cluster.api_port
     api_socket = host_checks.reserve_api_port(options.name, chosen, "api-port" in options.changed)
@@ -87,6 +92,7 @@ def run(options: Any) -> int:
     try:
         place.save(cluster)
         bring_up.run(api_socket)
+        hollow_nodes.bring_up(place, bring_up.cluster, hollow, progress)
     except (KeyboardInterrupt, Exception) as error:
         if isinstance(error, PhaseError):
             error = diagnosis.explain(place, bring_up.cluster, error)

@@ -15,6 +15,7 @@ COMPONENTS = {
     "kube-controller-manager": "kubette.kube_controller_manager.__main__:main",
     "kube-scheduler": "kubette.kube_scheduler.__main__:main",
     "kubelet": "kubette.kubelet.__main__:main",
+    "hollow-nodes": "kubette.kubelet.hollow.__main__:main",
     "kube-proxy": "kubette.kube_proxy.__main__:main",
     "coredns": "kubette.cluster_dns.__main__:main",
     "kubeadm": "kubette.kubeadm.__main__:main",

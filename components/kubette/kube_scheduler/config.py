@@ -91,7 +91,8 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
         raise ShapeError(f"podMaxBackoffSeconds: Invalid value: {max_s:g}: must be greater than or equal to PodInitialBackoffSeconds")
     ignored = [one["name"] for extender in extenders for one in extender.get("managedResources", ()) if one.get("ignoredByScheduler")]
     policies = {}
-    for index, given in enumerate(document.get("profiles") or [{}]):
+    entries: list[Object] = document.get("profiles") or [{}]
+    for index, given in enumerate(entries):
         name = given.get("schedulerName") or profiles.DEFAULT_SCHEDULER
         if name in policies:
             raise ShapeError(f'profiles[{index}].schedulerName: Duplicate value: "{name}"')

@@ -53,6 +53,7 @@ class Facts:
     provider_id: str = ""
     abilities: Abilities = field(default_factory=Abilities)
     images: tuple[Object, ...] = ()
+    declared: Mapping[str, str] = field(default_factory=dict)  # resources that the node has, whatever its machine has
 
 
 def capacity(machine: Machine, max_pods: int) -> dict[str, str]:
@@ -138,8 +139,8 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
         **({"runtimeHandlers": handlers} if handlers and facts.release >= (1, 31) else {}),
         **({"features": {"supplementalGroupsPolicy": facts.abilities.strict_groups}} if handlers and facts.release >= (1, 33) else {}),
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
-        "capacity": capacity(machine, facts.max_pods),
-        "allocatable": allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard),
+        "capacity": {**capacity(machine, facts.max_pods), **facts.declared},
+        "allocatable": {**allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard), **facts.declared},
         "conditions": conditions(facts, old.get("conditions") or [], now),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,

@@ -130,7 +130,7 @@ class KubeletServer:
         if pod_spec.find_container(pod, container) is None:
             return web.Response(status=404, text=f'container "{container}" not found in pod "{name}"\n')
         try:
-            options = _log_options(request.query)
+            options = log_options(request.query)
             container_id = log_container(self._agent.shown(pod), container, _flag(request.query.get("previous")))
             path = (await self._cri.container_status(container_id)).log_path
         except (ValueError, LogError) as error:
@@ -281,7 +281,7 @@ def _streams(query: Any) -> dict[str, bool]:
     return {ours: _flag(query.get(theirs)) for ours, theirs in names.items()}
 
 
-def _log_options(query: Any) -> log_reader.Options:
+def log_options(query: Any) -> log_reader.Options:
     """Raises ValueError in the API's words."""
     numbers: dict[str, int | None] = {}
     for name, lowest in (("tailLines", 0), ("sinceSeconds", 1), ("limitBytes", 1)):

@@ -22,6 +22,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from kubette.api import hollow_nodes
 from kubette.component_base import logs, run
 from kubette.machines import forwarding, layout, namespaces, network, node_ports, port_holder, spec
 from kubette.machines.load_balancer import LoadBalancer
@@ -146,7 +147,7 @@ class Gateway:
         for port in self._cluster.host_ports:
             self._scope.start(host_ports.serve(port, host), f"host port {port}")
         if not self._cluster.offline:
-            self._scope.start(carriers.keep_open(self._cluster.way_out, host, changed), "way out")
+            self._scope.start(carriers.keep_open(self._cluster.way_out, self._cluster.pod_network, host, changed), "way out")
 
     # The API
 
@@ -193,8 +194,8 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                for watched, sink in ((resources.NODES, self._nodes), (resources.SERVICES, self._services)):
-                    watches.start(reflector.Reflector(client, watched, sink).run(), watched.resource)
+                for watched, sink, selector in ((resources.NODES, self._nodes, f"!{hollow_nodes.LABEL}"), (resources.SERVICES, self._services, "")):
+                    watches.start(reflector.Reflector(client, watched, sink, label_selector=selector).run(), watched.resource)
                 watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
                 metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
                 watches.start(tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)), "metrics")

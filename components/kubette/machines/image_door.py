@@ -22,10 +22,9 @@ from kubette.oci.credentials import Credentials
 
 REQUEST_BYTES_MAX = 4 << 20
 SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
-_INNER_NETWORKS = (f"{spec.SWITCH_ADDRESS}/{spec.PREFIX_LENGTH}", spec.POD_NETWORK, spec.SERVICE_NETWORK)
 
 
-def answer(connection: socket.socket, place: layout.Layout, offline: bool) -> None:
+def answer(connection: socket.socket, place: layout.Layout, cluster: spec.Cluster) -> None:
     """Serve one request; the process is this function's alone."""
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     with connection.makefile("rb") as lines:
@@ -35,7 +34,7 @@ def answer(connection: socket.socket, place: layout.Layout, offline: bool) -> No
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
     kept, pulling = store.Store(place.image_store), request["method"] == "pull"
     try:
-        result = asdict(_pull(kept, request, connection, offline)) if pulling else _remove(kept, request)
+        result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
     except (errors.ImageError, OSError) as error:
         result = {"error": errors.cause(error), "kind": type(error).__name__}
     except Exception as error:  # the pod's event is where someone looks
@@ -53,23 +52,23 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
         os._exit(0)  # the store is made for being left at any moment
 
 
-def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, offline: bool) -> pull.Outcome:
+def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
     if request["silence"]:
         return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    way = transport.Transport(offline, request["patience_s"], functools.partial(_inner, pid, request["names"]))
+    way = transport.Transport(cluster.offline, request["patience_s"], functools.partial(_inner, cluster, pid, request["names"]))
     places = pull.repositories(image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]))
     return pull.pull(kept, image, places, request["machine"])
 
 
-def _inner(pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:
+def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:
     """A registry that runs in the cluster is reached from the machine that asks."""
     try:
         address = ipaddress.ip_address(names.get(name, name))
     except ValueError:
         return None
-    if not any(address in ipaddress.ip_network(network, strict=False) for network in _INNER_NETWORKS):
+    if not any(address in ipaddress.ip_network(network, strict=False) for network in (cluster.network, cluster.pod_network, spec.SERVICE_NETWORK)):
         return None
 
     def make() -> socket.socket:

@@ -136,7 +136,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     else:
         root_tree.drop_capabilities()
     namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
-    network.configure(boot.machine)
+    network.configure(boot.cluster, boot.machine)
     _become_init()
     redirect_output(console)
     close_all_but({0, 1, 2, channel.fileno()})

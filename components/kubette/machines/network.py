@@ -46,14 +46,14 @@ def write_sysctls(settings: dict[str, str]) -> None:
             Path("/proc/sys/net", name).write_text(value)
 
 
-def build_switch() -> None:
+def build_switch(cluster: spec.Cluster) -> None:
     """Make the bridge with the cluster's two addresses, in the current network namespace."""
     write_sysctls(SWITCH_SYSCTLS)
     with open_netlink() as netlink:
         netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
         netlink.link("add", ifname=BRIDGE, kind="bridge")
         bridge = netlink.link_lookup(ifname=BRIDGE)[0]
-        for address, length in ((spec.SWITCH_ADDRESS, spec.PREFIX_LENGTH), (spec.LOAD_BALANCER_ADDRESS, 32)):
+        for address, length in ((spec.SWITCH_ADDRESS, cluster.network.prefixlen), (spec.LOAD_BALANCER_ADDRESS, 32)):
             netlink.addr("add", index=bridge, address=address, prefixlen=length)
         netlink.link("set", index=bridge, state="up")
         # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is starting). The connection is refused
@@ -83,13 +83,15 @@ def connect(switch: Any, machine: spec.Machine, pid: int) -> None:
     switch.link("set", index=index, master=switch.link_lookup(ifname=BRIDGE)[0], state="up")
 
 
-def configure(machine: spec.Machine) -> None:
+def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
     """Give the machine its address and default route, in its own network namespace."""
     write_sysctls(MACHINE_SYSCTLS)
     with open_netlink() as netlink:
         netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
         eth0 = netlink.link_lookup(ifname="eth0")[0]
-        netlink.addr("add", index=eth0, address=machine.address, prefixlen=spec.PREFIX_LENGTH, broadcast="192.168.56.255")
+        netlink.addr(
+            "add", index=eth0, address=machine.address, prefixlen=cluster.network.prefixlen, broadcast=str(cluster.network.broadcast_address)
+        )
         netlink.link("set", index=eth0, state="up")
         # A machine needs a default route: the kernel routes before it rewrites a service address.
         netlink.route("add", dst="default", gateway=spec.SWITCH_ADDRESS)

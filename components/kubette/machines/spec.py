@@ -3,24 +3,25 @@
 Addresses follow from the order of creation alone (ARCHITECTURE, Addresses): control planes first, from 192.168.56.11 on.
 """
 
+import ipaddress
 import re
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from kubette.api import releases
+from kubette.api import hollow_nodes, releases
 
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
 METRICS_PORT = 4443  # of the resource metrics, at the load balancer's address
-PREFIX_LENGTH = 24
-POD_NETWORK = "10.244.0.0/16"
+_NETWORK = ipaddress.IPv4Network("192.168.56.0/24")
+POD_NETWORK = "10.244.0.0/16"  # a /24 for each node; a cluster with more than 256 gets a wider one around it
 SERVICE_NETWORK = "10.96.0.0/12"  # kubeadm's default
 SERVICE_ADDRESS, DNS_ADDRESS = "10.96.0.1", "10.96.0.10"
 DNS_DOMAIN = "cluster.local"
 API_PORT = 6443
 FIRST_HOST = 11
-MACHINES_MAX = 200  # addresses .11 to .210 of the switch's /24
+MACHINES_MAX = 1000  # a bridge of Linux has 1,023 ports
 CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 nobody has measured
 
 STYLES = ("kubeadm", "systemd")
@@ -51,12 +52,12 @@ class Machine:
 
     @property
     def address(self) -> str:
-        return f"192.168.56.{FIRST_HOST + self.index}"
+        return str(_NETWORK.network_address + FIRST_HOST + self.index)
 
     @property
     def mac_address(self) -> str:
         # Stable over reboots (a locally administered address), so that nobody's neighbour table goes stale.
-        return f"02:6b:00:a8:38:{FIRST_HOST + self.index:02x}"
+        return "02:6b:00:" + ipaddress.IPv4Address(self.address).packed[1:].hex(":")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,11 +79,18 @@ class Cluster:
     way_out: str = "auto"
     host_ports: tuple[int, ...] = ()
     runtime: str = "embedded"
+    hollow_nodes: int = 0
+    pod_network: str = POD_NETWORK
 
     @property
     def has_containerd(self) -> bool:
         """Whether its machines run the host's containerd and runc."""
         return self.runtime == "containerd"
+
+    @property
+    def network(self) -> ipaddress.IPv4Network:
+        """The switch's: wider only where the machines need it, since it hides the same addresses outside."""
+        return _NETWORK if all(FIRST_HOST + m.index < 255 for m in self.machines) else _NETWORK.supernet(2)
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:
@@ -149,6 +157,8 @@ class Cluster:
             "wayOut": self.way_out,
             "hostPorts": list(self.host_ports),
             "runtime": self.runtime,
+            "hollowNodes": self.hollow_nodes,
+            "podNetwork": self.pod_network,
             "machines": [{**asdict(m), "address": m.address} for m in self.machines],
         }
 
@@ -169,10 +179,29 @@ def from_json(data: dict[str, Any]) -> Cluster:
             offline=data.get("offline", True),  # a cluster that was made without a way out gets none unasked
             way_out=data.get("wayOut", "auto"),
             host_ports=tuple(data.get("hostPorts", ())),
+            hollow_nodes=data.get("hollowNodes", 0),
+            pod_network=data.get("podNetwork", POD_NETWORK),
             runtime=data.get("runtime", "embedded"),
         )
     except (KeyError, TypeError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error
+
+
+def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
+    """The cluster with so many, and a pod network that has a range for every node. Raises SpecError."""
+    if not 0 <= count <= hollow_nodes.NODES_MAX:
+        raise SpecError(f"--hollow-nodes must be between 0 and {hollow_nodes.NODES_MAX}, Kubernetes' own limit, not {count}")
+    if count and cluster.by_hand:
+        raise SpecError("--hollow-nodes needs a control plane, which --machines-only leaves to you")
+    network = ipaddress.ip_network(cluster.pod_network)
+    while (room := network.num_addresses // 256 - len(cluster.nodes)) < count:
+        if cluster.initialized:
+            raise SpecError(
+                f'the pod network of cluster "{cluster.name}", {network}, has room for {room} hollow nodes, not {count}; '
+                'a new cluster gets a wider one: remove this one with "kubette down --purge", or start another with --name'
+            )
+        network = network.supernet()
+    return replace(cluster, hollow_nodes=count, pod_network=str(network))
 
 
 def check_name(name: str) -> None:
@@ -203,7 +232,9 @@ def plan(
     if not 1 <= control_planes <= CONTROL_PLANES_MAX:
         raise SpecError(f"--control-planes must be between 1 and {CONTROL_PLANES_MAX}, not {control_planes}")
     if workers < 0 or control_planes + workers > MACHINES_MAX:
-        raise SpecError(f"--workers must be between 0 and {MACHINES_MAX - control_planes}, not {workers}")
+        raise SpecError(
+            f"--workers must be between 0 and {MACHINES_MAX - control_planes}, not {workers}: the switch has no more ports; --hollow-nodes need none"
+        )
     if style not in STYLES:
         raise SpecError(f'invalid argument "{style}" for "--style" flag: must be one of {", ".join(STYLES)}')
     if etcd not in ("stacked", "external"):

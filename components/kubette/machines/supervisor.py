@@ -132,7 +132,7 @@ class Supervisor:
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
         programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(self._cluster.name)
-        self._switch_fd = _make_switch()
+        self._switch_fd = _make_switch(self._cluster)
         for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             self._loop.on_signal(which, lambda: self._close_down(power.DOWN_TIMEOUT_S))
         self._loop.on_signal(signal.SIGCHLD, self._reap)
@@ -175,7 +175,7 @@ class Supervisor:
         doors.serve(sock, answer)
 
     def _answer_about_images(self, client: socket.socket) -> None:
-        image_door.answer(client, self._layout, self._cluster.offline)
+        image_door.answer(client, self._layout, self._cluster)
 
     def _init_pid(self, name: str) -> int:
         slot = self._slots[name]
@@ -537,7 +537,7 @@ class Supervisor:
         self._loop.stop()
 
 
-def _make_switch() -> int:
+def _make_switch(cluster: spec.Cluster) -> int:
     """The switch's network namespace, built by a child that is gone afterwards; the descriptor keeps it alive."""
     ready_read, ready_write = os.pipe()
     done_read, done_write = os.pipe()
@@ -548,7 +548,7 @@ def _make_switch() -> int:
             os.close(ready_read)
             os.close(done_write)
             namespaces.unshare(namespaces.CLONE_NEWNET)
-            network.build_switch()
+            network.build_switch(cluster)
             os.write(ready_write, b"ok")
             os.read(done_read, 1)
             code = 0

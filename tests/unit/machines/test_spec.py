@@ -49,7 +49,7 @@ def test_cluster_json_gives_the_same_cluster_back() -> None:
         ("x" * 41, 1, 1, "v1.37.0", "kubeadm"),
         ("ok", 0, 1, "v1.37.0", "kubeadm"),
         ("ok", 1, -1, "v1.37.0", "kubeadm"),
-        ("ok", 1, 200, "v1.37.0", "kubeadm"),
+        ("ok", 1, 1000, "v1.37.0", "kubeadm"),
         ("ok", 1, 1, "latest", "kubeadm"),
         ("ok", 1, 1, "v1.29.0", "kubeadm"),
         ("ok", 1, 1, "v1.99.0", "kubeadm"),
@@ -105,3 +105,10 @@ def test_routes_and_ports_are_what_nodes_and_services_say() -> None:
         NodePort(31000, "TCP"): "x/lb",
         NodePort(31001, "TCP"): "x/lb",
     }
+
+
+def test_the_switch_grows_for_machines_beyond_its_first_addresses() -> None:
+    assert str(spec.plan("full", 1, 243, "v1.37.0").network) == "192.168.56.0/24"
+    large = spec.plan("large", 1, 999, "v1.37.0")
+    assert (str(large.network), large.machines[-1].address) == ("192.168.56.0/22", "192.168.59.242")
+    assert len({one.mac_address for one in large.machines}) == 1000

@@ -77,7 +77,7 @@ def score_images(plugin: Plugin, cycle: Cycle, rows: Array) -> Array:
     images = images_of(cycle.pod)
     total = sum((_spread_size(image, cycle.table) for image in images), cycle.table.everywhere(0))
     most = BYTES_PER_CONTAINER_MAX * max(1, len(images))
-    return MAX_SCORE * (total[rows].clip(BYTES_MIN, most) - BYTES_MIN) // (most - BYTES_MIN)
+    return np.asarray(MAX_SCORE * (total[rows].clip(BYTES_MIN, most) - BYTES_MIN) // (most - BYTES_MIN))
 
 
 def _spread_size(image: str, table: Table) -> Array:
@@ -87,4 +87,4 @@ def _spread_size(image: str, table: Table) -> Array:
 
 
 def _scaled(scores: Array) -> Array:
-    return scores * MAX_SCORE // max(1, int(scores.max()))
+    return np.asarray(scores * MAX_SCORE // max(1, scores.max()))

@@ -95,7 +95,8 @@ class Table:
         return self._fill(column, lambda node: codes.setdefault(answer(node), len(codes)), reads_pods), codes
 
     def _column(self, question: Hashable) -> _Column:
-        column = self._columns[question] = self._columns.pop(question, None) or _Column(np.zeros(len(self.nodes), np.int64))
+        known = self._columns.pop(question, None)
+        column = self._columns[question] = known or _Column(np.zeros(len(self.nodes), np.int64))
         if len(self._columns) > COLUMNS_MAX:
             self._columns.popitem(last=False)
         return column
@@ -124,7 +125,7 @@ class Table:
 
     def has_label_value(self, key: str, value: str) -> Array:
         domains, codes = self._label(key)
-        return np.asarray(domains == codes.get(value, -1)) & self.has_label(key)
+        return np.asarray((domains == codes.get(value, -1)) & self.has_label(key))
 
     def domains(self, key: str) -> Array:
         """Nodes with the same value of this label have the same number."""

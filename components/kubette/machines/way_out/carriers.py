@@ -29,7 +29,7 @@ ARGUMENTS = {
 }
 
 
-async def keep_open(choice: str, host: sockets.Host, report: Callable[[dict[str, str]], None]) -> None:
+async def keep_open(choice: str, pod_network: str, host: sockets.Host, report: Callable[[dict[str, str]], None]) -> None:
     """For ever. `report` hears of the `carrier`, or of the `error` while there is none."""
     installed = [name for name in spec.CARRIERS if name not in ARGUMENTS or shutil.which(name)]
     failures: dict[str, str] = {}
@@ -37,7 +37,7 @@ async def keep_open(choice: str, host: sockets.Host, report: Callable[[dict[str,
         for name in installed if choice == "auto" else [choice]:
             ready = functools.partial(report, {"carrier": name})
             try:
-                await asyncio.to_thread(uplink.reset)
+                await asyncio.to_thread(uplink.reset, pod_network)
                 await (_run(name, host, ready) if name in ARGUMENTS else relay.carry(host, ready))
             except OSError as error:
                 before, failures[name] = failures.get(name), error.strerror or str(error)

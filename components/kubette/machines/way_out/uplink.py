@@ -6,14 +6,14 @@ import socket
 from collections.abc import Iterator
 from typing import Any
 
-from kubette.machines import network, spec
+from kubette.machines import network
 from kubette.stdx import nftables as nft
 
 DEVICE = "uplink0"
 TABLE = "kubette-way-out"
 NETWORK, ROUTER, ADDRESS = "169.254.56.0/24", "169.254.56.2", "169.254.56.100"  # the last numbers are slirp4netns's
-# The pods of a node that is gone are not elsewhere; and what is link-local (a cloud's credentials for the host) is not routed: RFC 3927 §2.7.
-KEPT_INSIDE = (spec.POD_NETWORK, "169.254.0.0/16", "0.0.0.0/8")
+# What is link-local (a cloud's credentials for the host) is not routed: RFC 3927 §2.7.
+KEPT_INSIDE = ("169.254.0.0/16", "0.0.0.0/8")
 
 
 @contextlib.contextmanager
@@ -28,12 +28,12 @@ def netlink() -> Iterator[Any]:
         raise OSError(error.code, f"cannot set up {DEVICE}: {os.strerror(error.code).lower()}") from error
 
 
-def reset() -> None:
+def reset(pod_network: str) -> None:
     """Before a carrier begins: no device of an earlier one, and the routes of what never leaves."""
     with netlink() as link:
         for index in link.link_lookup(ifname=DEVICE):
             link.link("del", index=index)
-        for destination in KEPT_INSIDE:
+        for destination in (pod_network, *KEPT_INSIDE):  # the pods of a node that is gone, or hollow, are not elsewhere
             link.route("replace", dst=destination, type="unreachable")
 
 

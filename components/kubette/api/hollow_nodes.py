@@ -1,0 +1,163 @@
+"""Pure: what hollow nodes there are, and how they and their pods behave: the file of `--hollow-config`, and the annotations.
+
+A behaviour is a few settings. Stages give them to what they select, at times counted from its creation; an annotation has the last word.
+"""
+
+import hashlib
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import meta, names, quantity, selectors, timestamps
+from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
+
+Object = dict[str, Any]
+
+LABEL, POOL_LABEL, ANNOTATION_PREFIX = "kubette.io/hollow", "kubette.io/pool", "hollow.kubette.io/"
+NODES_MAX = 5000  # upstream's own limit for a cluster
+CAPACITY = {"cpu": "32", "memory": "128Gi", "ephemeral-storage": "1Ti", "pods": "110"}
+READY, NOT_READY, UNREACHABLE = STATES = ("Ready", "NotReady", "Unreachable")
+
+
+def _some_of(*allowed: str) -> Callable[[str], frozenset[str]]:
+    def parse(text: str) -> frozenset[str]:
+        if not (words := frozenset(text.replace(",", " ").split())) <= set(allowed):
+            raise ValueError(f"must be some of {', '.join(allowed)}")
+        return words
+
+    return parse
+
+
+def _exit_code(text: str) -> int:
+    if not text.isdecimal() or int(text) > 255:
+        raise ValueError("must be a number from 0 to 255")
+    return int(text)
+
+
+def _checked(problems_of: Callable[[str], list[str]]) -> Callable[[str], str]:
+    def parse(text: str) -> str:
+        if problems := problems_of(text):
+            raise ValueError("; ".join(problems))
+        return text
+
+    return parse
+
+
+def _amount(text: str) -> str:
+    if (amount := quantity.parse(text)).milli_value < 0:
+        raise ValueError("must not be negative")
+    return str(amount)
+
+
+POD_SETTINGS = {
+    **dict.fromkeys(("start-delay", "init-for", "run-for", "stop-delay"), duration),
+    "exit-code": _exit_code,
+    "fail-probes": _some_of("startup", "readiness", "liveness"),
+    "pull-error": str,
+    "logs": str,
+}
+NODE_SETTINGS = {"state": STATES, "pressure": _some_of("Memory", "Disk", "PID")}
+_KEY, _VALUE = _checked(names.qualified_name), _checked(names.label_value)
+_STAGE = {"selector": selectors.parse_label_selector, "share": Between(0.0, 1.0), **dict.fromkeys(("after", "jitter", "for"), duration)}
+_POOL = {
+    "name": Required(_checked(names.dns1123_label)),
+    "count": Between(0, NODES_MAX),
+    "capacity": {str: _amount},
+    "labels": {str: _VALUE},
+    "zones": [_VALUE],
+    "taints": [{"key": Required(_KEY), "value": _VALUE, "effect": Required(("NoSchedule", "PreferNoSchedule", "NoExecute"))}],
+}
+_FILE = {
+    "pools": [_POOL],
+    "podStages": [{**_STAGE, "set": Required(POD_SETTINGS)}],
+    "nodeStages": [{**_STAGE, "set": Required(NODE_SETTINGS)}],
+    "events": bool,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Node:
+    name: str
+    labels: dict[str, str]
+    taints: list[Object]
+    capacity: dict[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Behaviour:
+    settings: Object
+    until: float  # when a stage begins or ends next
+    mistakes: tuple[str, ...]  # annotations that were passed over
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    nodes: tuple[Node, ...]
+    pod_stages: Sequence[Object]
+    node_stages: Sequence[Object]
+    has_events: bool
+
+    def of_pod(self, pod: Object, now: float) -> Behaviour:
+        return _behaviour(pod, self.pod_stages, POD_SETTINGS, now)
+
+    def of_node(self, node: Object, now: float) -> Behaviour:
+        return _behaviour(node, self.node_stages, NODE_SETTINGS, now)
+
+
+def plan(document: Any, count: int) -> Plan:
+    """`count` nodes: pools that say how many they have get these, the others share the rest. Raises ShapeError."""
+    given = decode({} if document is None else document, _FILE)
+    pools = given.get("pools", [])
+    rest = count - sum(pool.get("count", 0) for pool in pools)
+    if rest < 0:
+        raise ShapeError(f"pools: they have {count - rest} nodes, which is more than the {count} that were asked for")
+    if rest and all("count" in pool for pool in pools):
+        pools.append({"name": "hollow"})
+    sharing = [pool for pool in pools if "count" not in pool]
+    for turn, pool in enumerate(sharing):
+        pool["count"] = len(range(turn, rest, len(sharing)))
+    for index, pool in enumerate(pools):
+        if pool["name"] in (other["name"] for other in pools[:index]):
+            raise ShapeError(f'pools[{index}].name: Duplicate value: "{pool["name"]}"')
+        decode(_node(pool, 0).name, _VALUE, f"pools[{index}].name")
+        for field in ("labels", "capacity"):
+            decode(list(pool.get(field, ())), [_KEY], f"pools[{index}].{field}")
+    nodes = tuple(_node(pool, number) for pool in pools for number in range(pool["count"]))
+    return Plan(nodes, given.get("podStages", ()), given.get("nodeStages", ()), given.get("events", True))
+
+
+def _node(pool: Object, number: int) -> Node:
+    name = f"{pool['name']}-{number + 1:04d}"
+    labels = {**pool.get("labels", {}), "kubernetes.io/hostname": name, LABEL: "true", POOL_LABEL: pool["name"]}
+    if zones := pool.get("zones"):
+        labels["topology.kubernetes.io/zone"] = zones[number % len(zones)]
+    return Node(name, labels, pool.get("taints", []), CAPACITY | pool.get("capacity", {}))
+
+
+def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: float) -> Behaviour:
+    settings: Object = {}
+    until, mistakes = math.inf, []
+    for index, stage in enumerate(stages):
+        if stage.get("selector", selectors.Selector()).matches(meta.labels(subject)) and lot(f"{meta.uid(subject)} share {index}") < stage.get(
+            "share", 1
+        ):
+            created = timestamps.parse_time(meta.creation_timestamp(subject))
+            begins = created + stage.get("after", 0) + stage.get("jitter", 0) * lot(f"{meta.uid(subject)} jitter {index}")
+            ends = begins + stage.get("for", math.inf)
+            if now < begins:
+                until = min(until, begins)
+            elif now < ends:
+                settings, until = settings | stage["set"], min(until, ends)
+    for name, text in meta.annotations(subject).items():
+        if name.startswith(ANNOTATION_PREFIX):
+            try:
+                settings |= decode({name.removeprefix(ANNOTATION_PREFIX): text}, known)
+            except ShapeError as error:
+                mistakes.append(f"Annotation {name} is ignored: {error}")
+    return Behaviour(settings, until, tuple(mistakes))
+
+
+def lot(seed: str) -> float:
+    """From 0 to 1, and always the same for a seed: a restart draws nothing anew."""
+    return int.from_bytes(hashlib.sha256(seed.encode()).digest()[:4]) / 2**32

@@ -1,0 +1,214 @@
+"""Pure: the runtime of one hollow pod, which only keeps books: containers begin, are probed and end when the pod's behaviour says so."""
+
+import dataclasses
+import hashlib
+import math
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import meta, timestamps
+from kubette.kubelet import event_texts, pod_actions, pod_spec, pod_status
+from kubette.kubelet.backoff import KeyedBackoff, restart_delay_s
+from kubette.kubelet.container_statuses import Group, Inputs
+from kubette.kubelet.pod_spec import Pod
+from kubette.kubelet.probe_state import Kind, ProbeState, Result
+from kubette.kubelet.runtime_state import Container, ContainerState, PodRuntime, Sandbox
+
+Object = dict[str, Any]
+
+JOB_RUNS_S = 1.0  # unless it is told otherwise; other pods run for ever
+_KILLED = 137
+_PAST_DEADLINE = ("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
+
+
+class Event(NamedTuple):
+    type: str
+    reason: str
+    message: str
+    container: str = ""
+
+
+class Book:
+    """After `sync`, `events` is what happened and `due` when something will by itself."""
+
+    def __init__(self, pod: Pod, now: float) -> None:
+        """Goes on with what the pod's status tells: a restart of the process restarts no container."""
+        status = pod.get("status") or {}
+        self.ip: str = status.get("podIP", "")
+        self.events: list[Event] = []
+        self.due = self._now = now
+        self._since = timestamps.parse_time(status["startTime"]) if status.get("startTime") else now
+        self._stopping_since: float | None = None
+        self._backoff = KeyedBackoff()
+        self._waiting: dict[str, tuple[str, str]] = {}
+        self._probes: dict[tuple[str, Kind], tuple[ProbeState, float]] = {}  # by container id; with the time of the next
+        self._runtime = PodRuntime(pod_spec.uid(pod))
+        for shown in (one for group in Group for one in status.get(group) or () if one.get("containerID")):
+            self._resume(pod, shown)
+
+    def _resume(self, pod: Pod, shown: Object) -> None:
+        running, spec = shown["state"].get("running"), pod_spec.find_container(pod, shown["name"])
+        last = running or shown["state"].get("terminated") or (shown.get("lastState") or {}).get("terminated")
+        if not last or spec is None:
+            return
+        started_at, finished_at = (timestamps.parse_time(last[field]) if last.get(field) else 0.0 for field in ("startedAt", "finishedAt"))
+        self._set_sandbox(pod, is_ready=True)
+        container = self._add({**spec, "image": shown["image"]}, shown["restartCount"], started_at)
+        if not running:
+            self._end(container, last["exitCode"], finished_at)
+        for kind, field in ((Kind.STARTUP, "started"), (Kind.READINESS, "ready")):
+            if shown.get(field) and (probe := self._probes.get((container.id, kind))):
+                probe[0].result = Result.SUCCESS
+
+    def sync(self, pod: Pod, settings: Object, inputs: Inputs) -> Object:
+        """Let all happen that is due at `inputs.now`; answers the pod's status."""
+        self._now, self.due, self.events = inputs.now, math.inf, []
+        is_late = self._has_come(self._since + pod["spec"].get("activeDeadlineSeconds", math.inf))
+        if is_late or pod_spec.is_deleted(pod):
+            is_over = self._stop(pod, settings.get("stop-delay", 0))
+        else:
+            is_started = self._runtime.sandboxes or self._has_come(self._since + settings.get("start-delay", 0))
+            is_over = bool(is_started) and self._run(pod, settings, inputs.release)
+        ready, started = ({one: result is Result.SUCCESS for one, result in self._results(kind).items()} for kind in (Kind.READINESS, Kind.STARTUP))
+        reason = _PAST_DEADLINE if is_late else None
+        inputs = dataclasses.replace(inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason)
+        return pod_status.compute_status(pod, self._runtime, inputs)
+
+    def _has_come(self, moment: float) -> bool:
+        if moment > self._now:
+            self.due = min(self.due, moment)
+        return moment <= self._now
+
+    def _run(self, pod: Pod, settings: Object, release: tuple[int, int]) -> bool:
+        """Do as the kubelet decides, until that changes nothing more. Answers whether the pod is over."""
+        before = None
+        while self._runtime is not before:
+            for container in self._runtime.running():
+                self._live(pod, container, settings)
+            before = self._runtime
+            actions = pod_actions.compute_pod_actions(
+                pod, before, pod_actions.ProbeResults(self._results(Kind.LIVENESS), self._results(Kind.STARTUP))
+            )
+            for kill in actions.kill:
+                self.events.append(Event("Normal", "Killing", kill.message, kill.container.name))
+                self._end(kill.container, _KILLED, self._now)
+            if actions.create_sandbox:
+                self._set_sandbox(pod, is_ready=True)
+            elif actions.kill_pod:
+                return self._stop(pod, 0)
+            elif actions.restart_all and not self._backs_off(pod, actions.restart_all):
+                self._runtime, self._probes = dataclasses.replace(before, containers=()), {}
+            for name in (*actions.start_ephemeral, *actions.start_init, *actions.start):
+                self._start(pod, name, settings, release)
+        return False
+
+    def _live(self, pod: Pod, container: Container, settings: Object) -> None:
+        spec = pod_spec.find_container(pod, container.name) or {}
+        lasts_s, exit_code = math.inf, 0
+        if spec in pod_spec.containers(pod):
+            ends_by_itself = "exit-code" in settings or (meta.controller_of(pod) or {}).get("kind") == "Job"
+            lasts_s, exit_code = settings.get("run-for", JOB_RUNS_S if ends_by_itself else math.inf), settings.get("exit-code", 0)
+        elif spec in pod_spec.init_containers(pod) and not pod_spec.is_sidecar(spec):
+            lasts_s = settings.get("init-for", 0)
+        if self._has_come(container.started_at + lasts_s):
+            self._end(container, exit_code, self._now)
+            return
+        for kind in (one for one in Kind if (container.id, one) in self._probes):
+            state, next_at = self._probes[container.id, kind]
+            outcome = Result.FAILURE if kind.lower() in settings.get("fail-probes", ()) else Result.SUCCESS
+            # A probe that can change nothing needs no timer: ten thousand healthy pods cost nothing.
+            if outcome is state.result:
+                state.observe(outcome)
+            while outcome is not state.result and state.due(math.inf, {}) and self._has_come(next_at):
+                state.observe(outcome)
+                next_at = self._now + (spec[kind.field].get("periodSeconds") or 10)
+                self._probes[container.id, kind] = state, next_at
+                if outcome is Result.FAILURE:
+                    self.events.append(Event("Warning", "Unhealthy", f"{kind} probe failed: as fail-probes says", container.name))
+            if kind is Kind.STARTUP and state.result is not Result.SUCCESS:
+                break
+
+    def _results(self, kind: Kind) -> dict[str, Result]:
+        return {container_id: state.result for (container_id, of), (state, _) in self._probes.items() if of is kind}
+
+    def _start(self, pod: Pod, name: str, settings: Object, release: tuple[int, int]) -> None:
+        spec = pod_spec.find_container(pod, name) or {}
+        if error := settings.get("pull-error"):
+            self._wait(
+                name,
+                "ImagePullBackOff",
+                event_texts.pull_back_off(release, spec["image"], error),
+                "Failed",
+                event_texts.failed_to_pull(spec["image"], error),
+            )
+        elif not self._backs_off(pod, name):
+            self._waiting.pop(name, None)
+            latest = self._runtime.latest(name)
+            self._add(spec, latest.restart_count + 1 if latest else 0, self._now)
+            self.events += [
+                Event("Normal", "Pulled", event_texts.already_present(release, spec["image"]), name),
+                Event("Normal", "Created", event_texts.created(release, name), name),
+                Event("Normal", "Started", event_texts.started(release, name), name),
+            ]
+
+    def _backs_off(self, pod: Pod, name: str) -> bool:
+        if self._has_come(self._now + restart_delay_s(self._backoff, name, self._runtime.attempts(name), self._now)):
+            return False
+        described = pod_spec.described(pod)
+        message = event_texts.crash_loop(self._backoff.delay_s(name), name, described)
+        self._wait(name, "CrashLoopBackOff", message, "BackOff", event_texts.restart_back_off(name, described))
+        return True
+
+    def _wait(self, name: str, reason: str, message: str, event_reason: str, event_message: str) -> None:
+        if self._waiting.get(name) != (reason, message):
+            self._waiting[name] = reason, message
+            self.events.append(Event("Warning", event_reason, event_message, name))
+
+    def _stop(self, pod: Pod, delay_s: float) -> bool:
+        """Answers whether all has ended."""
+        running, grace_s = self._runtime.running(), pod_spec.grace_period_s(pod)
+        if self._stopping_since is None:
+            self._stopping_since = self._now
+            self.events += [Event("Normal", "Killing", f"Stopping container {one.name}", one.name) for one in running]
+        if running and not self._has_come(self._stopping_since + min(delay_s, grace_s)):
+            return False
+        for container in running:
+            self._end(container, _KILLED if delay_s > grace_s else 0, self._now)
+        self._set_sandbox(pod, is_ready=False)
+        return True
+
+    def _set_sandbox(self, pod: Pod, *, is_ready: bool) -> None:
+        sandbox = Sandbox(self._runtime.uid, 0, is_ready, self._since, (self.ip,), pod_spec.host_network(pod))
+        self._runtime = dataclasses.replace(self._runtime, sandboxes=(sandbox,))
+
+    def _add(self, spec: Object, attempt: int, at: float) -> Container:
+        name, image, uid = spec["name"], spec["image"], self._runtime.uid
+        container = Container(
+            _digest(f"{uid}/{name}/{attempt}"),
+            name,
+            ContainerState.RUNNING,
+            sandbox_id=uid,
+            started_at=at,
+            image=image,
+            image_id=f"sha256:{_digest(image)}",
+            restart_count=attempt,
+            spec_hash=pod_spec.container_hash(spec),
+        )
+        forgotten = self._runtime.attempts(name)[1:]
+        self._runtime = dataclasses.replace(self._runtime, containers=(container, *(one for one in self._runtime.containers if one not in forgotten)))
+        for kind in Kind:
+            if probe := spec.get(kind.field):
+                self._probes[container.id, kind] = ProbeState.begin(kind, probe), at + probe.get("initialDelaySeconds", 0)
+        return container
+
+    def _end(self, container: Container, exit_code: int, at: float) -> None:
+        ended = dataclasses.replace(container, state=ContainerState.EXITED, exit_code=exit_code, finished_at=at)
+        self._runtime = dataclasses.replace(self._runtime, containers=tuple(ended if one is container else one for one in self._runtime.containers))
+        for kind in Kind:
+            self._probes.pop((container.id, kind), None)
+
+    def container(self, container_id: str) -> Container | None:
+        return next((one for one in self._runtime.containers if one.id == container_id), None)
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()

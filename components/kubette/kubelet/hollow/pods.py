@@ -1,0 +1,127 @@
+"""The pods' side: each pod of a hollow node is admitted, gets an address and a book, and the API server hears what the book says."""
+
+import ipaddress
+import math
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.api import hollow_nodes
+from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.status import ApiError, is_not_found
+from kubette.client import resources
+from kubette.client.controller import Controller, Result
+from kubette.client.informer import Handler, Informer
+from kubette.client.rest import Client, PatchType
+from kubette.client.store import by_node
+from kubette.kubelet import admission, pod_spec, status_patch
+from kubette.kubelet.agent import meaningful_change
+from kubette.kubelet.config import Config
+from kubette.kubelet.container_statuses import Inputs
+from kubette.kubelet.hollow.book import Book
+from kubette.kubelet.hollow.nodes import RETRIES, HollowNode, Nodes
+from kubette.kubelet.pod_spec import Pod
+from kubette.kubelet.recorder import WARNING
+from kubette.stdx.clock import Clock
+
+Object = dict[str, Any]
+
+WRITES_MAX = 32
+_ADDRESS_RETRY_S = 10.0
+
+
+@dataclass(slots=True)
+class _Entry:
+    book: Book
+    is_admitted: bool
+    due: float = math.inf
+    written: str = ""  # the resourceVersion of our last write, whose echo is no news
+    mistakes: tuple[str, ...] = ()
+
+
+class Pods:
+    def __init__(self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
+        self._client, self._informer, self._nodes, self._plan, self._common, self._clock = client, informer, nodes, plan, common, clock
+        self._entries: dict[str, _Entry] = {}
+        self.controller = Controller("pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES)
+        informer.store.add_index("node", by_node)
+        informer.add_handler(Handler(self._added, lambda _, new: self.controller.enqueue(new), self._deleted))
+        nodes.resumed = self._resume
+
+    def find(self, key: str) -> tuple[Pod, Book, Object] | None:
+        """The pod, its book and its settings."""
+        pod, entry = self._informer.get(key), self._entries.get(key)
+        return (pod, entry.book, self._plan.of_pod(pod, self._clock.wall()).settings) if pod and entry else None
+
+    def _added(self, pod: Pod) -> None:
+        if pod["spec"]["nodeName"] in self._nodes.by_name:
+            self._entries[meta.key(pod)] = _Entry(Book(pod, self._clock.wall()), is_admitted=bool(pod["status"].get("startTime")))
+            self.controller.enqueue(pod)
+
+    def _deleted(self, pod: Pod) -> None:
+        self._entries.pop(meta.key(pod), None)
+
+    def _resume(self, node: str) -> None:
+        for pod in self._informer.store.by_index("node", node):
+            self.controller.enqueue(pod)
+
+    async def _reconcile(self, key: str) -> Result | None:
+        pod, entry = self._informer.get(key), self._entries.get(key)
+        if pod is None or entry is None or (node := self._nodes.by_name[pod["spec"]["nodeName"]]).is_unreachable or not node.pod_cidr:
+            return None
+        if meta.resource_version(pod) != entry.written or entry.due <= self._clock.wall():
+            entry.written, entry.due = "", math.inf
+            status = pod["status"] if pod_spec.is_finished(pod["status"]) else self._status(pod, entry, node)
+            self._nodes.send_events(node.facts.node_name)
+            try:
+                await self._write(pod, entry, status)
+            except ApiError as error:
+                if not is_not_found(error):
+                    raise
+        return Result(max(0.0, entry.due - self._clock.wall())) if entry.due < math.inf else None
+
+    async def _write(self, pod: Pod, entry: _Entry, status: Object) -> None:
+        namespace, name, uid = meta.namespace(pod), meta.name(pod), meta.uid(pod)
+        if patch := status_patch.status_patch(pod["status"], status):
+            stored = await self._client.patch(
+                resources.PODS, namespace, name, {"metadata": {"uid": uid}, "status": patch}, PatchType.STRATEGIC, "status"
+            )
+            if not meaningful_change(pod, stored):
+                entry.written = meta.resource_version(stored)
+        if pod_spec.is_deleted(pod) and pod_spec.is_finished(status) and pod["metadata"].get("deletionGracePeriodSeconds"):
+            await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
+
+    def _status(self, pod: Pod, entry: _Entry, node: HollowNode) -> Object:
+        now, book = self._clock.wall(), entry.book
+        if not pod_spec.is_deleted(pod) and (refusal := self._refusal(pod, entry, node, now)):
+            return refusal
+        behaviour = self._plan.of_pod(pod, now)
+        inputs = Inputs(now, node.facts.release, self._common.features["PodObservedGenerationTracking"], host_ips=node.facts.addresses)
+        status = book.sync(pod, behaviour.settings, inputs)
+        for mistake in set(behaviour.mistakes) - set(entry.mistakes):
+            node.recorder.pod(pod, WARNING, "InvalidAnnotation", mistake)
+        while book.events:
+            node.recorder.pod(pod, *book.events.pop(0))
+        entry.due, entry.mistakes = min(book.due, behaviour.until), behaviour.mistakes
+        return status
+
+    def _refusal(self, pod: Pod, entry: _Entry, node: HollowNode, now: float) -> Object | None:
+        """Admits the pod and gives it an address; else answers the status that it has instead."""
+        if entry.is_admitted and entry.book.ip:
+            return None
+        name = node.facts.node_name
+        here = self._informer.store.by_index("node", name)
+        active = [one for one in here if self._entries[meta.key(one)].is_admitted and not pod_spec.is_finished(one["status"])]
+        shown = self._nodes.informer.get(name) or {"status": {}}
+        if not entry.is_admitted and (rejection := admission.admit(pod, active, shown, shown["status"].get("allocatable", {}))):
+            node.recorder.pod(pod, WARNING, rejection.reason, rejection.message)
+            words = {"reason": rejection.reason, "message": f"Pod was rejected: {rejection.message}"}
+            return {**pod["status"], "phase": "Failed", "startTime": timestamps.format_time(now), **words}
+        entry.is_admitted = True
+        taken, network = {self._entries[meta.key(one)].book.ip for one in active}, ipaddress.ip_network(node.pod_cidr, strict=False)
+        free = (ip for number in range(2, network.num_addresses - 1) if (ip := str(network[number])) not in taken)
+        entry.book.ip = node.facts.addresses[0] if pod_spec.host_network(pod) else next(free, "")
+        if entry.book.ip:
+            return None
+        node.recorder.pod(pod, WARNING, "FailedCreatePodSandBox", f"Failed to create pod sandbox: no IP addresses available in range set: {network}")
+        entry.due = now + _ADDRESS_RETRY_S
+        return dict(pod["status"])

@@ -1,0 +1,62 @@
+"""The one kubelet port of all hollow nodes: logs. Who asks needs the right to every node."""
+
+import asyncio
+import contextlib
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from kubette.apimachinery import timestamps
+from kubette.client.rest import Client
+from kubette.component_base import http_server, tls
+from kubette.kubelet import log_reader
+from kubette.kubelet.authorization import Gatekeeper
+from kubette.kubelet.config import Config
+from kubette.kubelet.hollow.pods import Pods
+from kubette.kubelet.server import LogError, log_container, log_options
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+
+def serving(config: Config, client: Client, pods: Pods) -> contextlib.AbstractAsyncContextManager[int]:
+    gatekeeper = Gatekeeper(config, client, SYSTEM_CLOCK)
+
+    @web.middleware
+    async def authorized(request: web.Request, handler: Handler) -> web.StreamResponse:
+        refusal = await gatekeeper.check(request)
+        return await handler(request) if refusal is None else refusal
+
+    async def logs(request: web.Request) -> web.StreamResponse:
+        return await _logs(request, pods)
+
+    async def anything_else(_: web.Request) -> web.Response:
+        return web.Response(status=400, text="this node is hollow: its pods have no processes")
+
+    app = web.Application(middlewares=[authorized])
+    app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", logs)
+    app.router.add_route("*", "/{path:.*}", anything_else)
+    return http_server.serving(
+        app, config.node_ips[0], config.port, tls.server_context(config.tls_cert_file, config.tls_key_file, config.client_ca_file)
+    )
+
+
+async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
+    """A container writes all of its text when it starts."""
+    key = "{namespace}/{pod}".format_map(request.match_info)
+    if (found := pods.find(key)) is None:
+        return web.Response(status=404, text=f'pod "{request.match_info["pod"]}" does not exist\n')
+    pod, book, settings = found
+    try:
+        options = log_options(request.query)
+        container_id = log_container(pod, request.match_info["container"], request.query.get("previous") == "true")
+    except (ValueError, LogError) as error:
+        return web.Response(status=400, text=f"{error}\n")
+    response = web.StreamResponse(headers={"Content-Type": "text/plain"})
+    await response.prepare(request)
+    if (container := book.container(container_id)) and container.started_at >= options.since and options.stream != "stderr":
+        lines = settings.get("logs", "").splitlines()
+        stamp = f"{timestamps.format_micro_time(container.started_at)} " if options.timestamps else ""
+        first = 0 if options.tail is None else max(0, len(lines) - options.tail)
+        await response.write("".join(f"{stamp}{line}\n" for line in lines[first:]).encode()[: options.limit_bytes])
+    while options.follow and (found := pods.find(key)) and (container := found[1].container(container_id)) and not container.finished_at:  # noqa: ASYNC110
+        await asyncio.sleep(log_reader.CHECK_S)
+    return response
