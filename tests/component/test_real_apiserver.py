@@ -154,6 +154,30 @@ def test_a_watch_from_too_long_ago_is_told_so_in_protobuf(pair: Pair) -> None:
     assert (what, failure["code"], failure["reason"]) == (b"ERROR", 410, "Expired")
 
 
+def test_custom_resources_of_the_real_one_are_served_and_only_their_metadata_is_protobuf(pair: Pair) -> None:
+    sizes = {"type": "object", "additionalProperties": {"type": "array", "items": {"type": "number", "maximum": 2.5, "enum": [1, 2]}}}
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"sizes": sizes, "color": {"type": "string", "default": "red"}}}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema, "subresources": {"status": {}}}
+    spec = {"group": "wire.example", "scope": "Cluster", "names": {"kind": "Widget", "plural": "widgets"}, "versions": [version]}
+    definition = {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": "widgets.wire.example"},
+        "spec": spec,
+    }
+    definitions, widgets = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "/apis/wire.example/v1/widgets"
+    made = ask(pair.real, definitions, body=protobuf_encoding.encode(definition))
+    assert made["spec"]["versions"][0]["schema"] == schema
+    widget = {"apiVersion": "wire.example/v1", "kind": "Widget", "metadata": {"name": "a"}, "sizes": {"a": [1]}}
+    stored = eventually(lambda: ask(pair.real, widgets, body=widget), lambda answer: answer["kind"] == "Widget")
+    eventually(lambda: ask(pair.ours, f"{widgets}/a"), lambda shown: shown == stored)
+    assert ask(pair.ours, f"{definitions}/widgets.wire.example", PROTOBUF)["spec"] == made["spec"]
+    for accept in (METADATA, PROTOBUF):
+        assert ask(pair.ours, f"{widgets}/a", accept) == ask(pair.real, f"{widgets}/a", accept)
+    with asking(pair.ours, widgets, f"{PROTOBUF},application/json") as answer:
+        assert json.load(answer)["kind"] == "WidgetList"
+
+
 def test_a_node_port_that_one_gave_away_is_taken_for_the_other(pair: Pair) -> None:
     for first, second, port in ((pair.real, pair.ours, 30080), (pair.ours, pair.real, 30081)):
         create = ("create", "service", "nodeport", "--tcp=80", f"--node-port={port}")

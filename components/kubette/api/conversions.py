@@ -6,6 +6,7 @@ Everything else is stored as it is served. Upstream converts through an internal
 import json
 from typing import Any
 
+from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.gvk import GroupVersion
 
 Object = dict[str, Any]
@@ -96,24 +97,27 @@ def _hpa_to_v2(obj: Object) -> Object:
     spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
     annotations = (obj.get("metadata") or {}).get("annotations") or {}
 
-    def carried(name: str) -> Any:
+    def carried(name: str, part: str, field: str) -> Any:
+        """What is not of its field's type is dropped, as upstream drops it: no schema has seen it, and no list could be answered with it."""
         try:
-            return json.loads(annotations.get(name) or "null")
-        except ValueError:
+            value = json.loads(annotations[name])
+            protobuf_encoding.message({"apiVersion": str(_HPA_V2), "kind": obj["kind"], part: {field: value}})
+        except (KeyError, ValueError, TypeError, AttributeError):
             return None
+        return value
 
-    metrics = list(carried(_METRICS) or [])
+    metrics = list(carried(_METRICS, "spec", "metrics") or [])
     utilization = spec.pop("targetCPUUtilizationPercentage", None)
     if utilization is not None:
         metrics.append({"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": utilization}}})
-    current = list(carried(_CURRENT_METRICS) or [])
+    current = list(carried(_CURRENT_METRICS, "status", "currentMetrics") or [])
     used = status.pop("currentCPUUtilizationPercentage", None)
     if used is not None:
         current.append({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": used}}})
     for target, name, value in (
         (spec, "metrics", metrics),
-        (spec, "behavior", carried(_BEHAVIOR)),
-        (status, "conditions", carried(_CONDITIONS)),
+        (spec, "behavior", carried(_BEHAVIOR, "spec", "behavior")),
+        (status, "conditions", carried(_CONDITIONS, "status", "conditions")),
         (status, "currentMetrics", current),
     ):
         if value:

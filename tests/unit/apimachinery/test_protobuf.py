@@ -6,8 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.api import kinds, releases
+from kubette.api import conversions, kinds, releases
 from kubette.apimachinery import protobuf_encoding
+from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.protobuf import Decoder, ProtobufError
 from kubette.apimachinery.schema import Schema, Schemas
 
@@ -106,6 +107,14 @@ def test_json_schemas_keep_their_either_or_fields(schema: dict[str, Any]) -> Non
 def test_the_data_of_a_revision_is_spelt_as_go_spells_it() -> None:
     body = protobuf_encoding.encode({"apiVersion": "apps/v1", "kind": "ControllerRevision", "data": {"b": "x && y", "a": ">"}})
     assert rb'{"b":"x \u0026\u0026 y","a":"\u003e"}' in body
+
+
+@pytest.mark.parametrize(("seconds", "is_kept"), [("1", True), ("1.5", False), ('"1"', False)])
+def test_no_annotation_becomes_a_field_that_cannot_be_written(seconds: str, is_kept: bool) -> None:
+    annotations = {"autoscaling.alpha.kubernetes.io/behavior": '{"scaleUp":{"stabilizationWindowSeconds":' + seconds + "}}"}
+    old = {"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler", "metadata": {"annotations": annotations}}
+    stored = conversions.convert(old, GroupVersion("autoscaling", "v2"))
+    assert ("behavior" in DECODER.decode(protobuf_encoding.encode(stored))["spec"]) is is_kept
 
 
 def test_a_time_beyond_the_calendar_is_an_error() -> None:

@@ -52,6 +52,8 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False) -> 
         # Of a custom kind only the metadata has a message.
         if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
+    if is_custom:  # upstream's router, which refuses in its own words, is not on their way
+        raise status.ApiError(406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}")
     raise status.not_acceptable(ENCODABLE)
 
 

@@ -4,6 +4,7 @@ import json
 
 import orjson
 
+from kubette.apimachinery import protobuf_encoding
 from kubette.kube_apiserver.audit import auditor, event
 from kubette.kube_apiserver.audit.policy import Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
@@ -72,6 +73,13 @@ def test_managed_fields_are_left_out_of_objects_lists_and_tables() -> None:
     assert event.without_managed_fields({"kind": "PodList", "items": [one]}) == {"kind": "PodList", "items": [bare]}
     assert event.without_managed_fields({"kind": "Table", "rows": [{"object": one}]}) == {"kind": "Table", "rows": [{"object": bare}]}
     assert one["metadata"] == {"name": "web", "managedFields": [{}]}
+
+
+def test_an_answer_in_protobuf_is_recorded_as_json() -> None:
+    done = {"kind": "Status", "apiVersion": "v1", "status": "Success"}
+    body = protobuf_encoding.encode(done)
+    assert event.response_status(200, body) == {"metadata": {}, "status": "Success", "code": 200}
+    assert event.as_json(body, omit_managed_fields=True) == done
 
 
 def test_the_legacy_line() -> None:
