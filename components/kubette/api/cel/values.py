@@ -33,6 +33,9 @@ class Duration:
     cel_type: ClassVar[str] = "duration"
     nanos: int
 
+    def __bool__(self) -> bool:
+        return self.nanos != 0
+
 
 @dataclass(frozen=True, slots=True)
 class Optional:

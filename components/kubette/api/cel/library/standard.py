@@ -182,7 +182,7 @@ def _present(items: list[Any]) -> list[Any]:
 
 def _optionals() -> Iterator[Overload]:
     yield overload("optional.of(V) optional_type(V)", Optional)
-    yield overload("optional.ofNonZeroValue(V) optional_type(V)", lambda value: Optional(value) if value and value != values.Duration(0) else NONE)
+    yield overload("optional.ofNonZeroValue(V) optional_type(V)", lambda value: Optional(value) if value else NONE)
     yield overload("optional.none() optional_type(V)", lambda: NONE)
     yield overload(".value(optional_type(V)) V", _value)
     yield overload(".hasValue(optional_type(V)) bool", lambda optional: optional.has_value)

@@ -29,6 +29,9 @@ class Timestamp:
         if not _FIRST_S <= self.nanos // SECOND <= _LAST_S:
             raise EvaluationError("timestamp overflow")
 
+    def __bool__(self) -> bool:
+        return self.nanos != _FIRST_S * SECOND
+
     def __str__(self) -> str:
         text = self.within(self.zone).isoformat(timespec="seconds")
         return text[:19] + f".{self.nanos % SECOND:09d}".rstrip("0").rstrip(".") + text[19:].replace("+00:00", "Z")

@@ -2,47 +2,65 @@
 
 import re
 from collections.abc import Mapping
+from functools import cache, lru_cache
 from typing import Any
+
+import orjson
 
 from kubette.api.cel import schemas, types
 from kubette.api.cel.checker import Environment
+from kubette.api.cel.estimate import worst_cost
 from kubette.api.cel.program import Program, Unusable
 from kubette.api.cel.schemas import Schema
-from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 
 KEYWORD = "x-kubernetes-validations"
-SELF_TYPE = "selfType0"  # upstream draws the number
+_REMEMBERED_BYTES_MAX = 256 * 1024
+_SELF_TYPE = "selfType0"  # upstream draws the number
 Rule = Mapping[str, Any]
 
 _STEP = re.compile(r"\.([^.\[\]]+)|\['((?:[^'\\]|\\[abfnrtv'\\])*)'\]")
 _ESCAPED = dict(zip("abfnrtv'\\", "\a\b\f\n\r\t\v'\\", strict=True))
 
 
-def _environment(rule: Rule, self_type: Type, minor: int) -> Environment:
-    return Environment(
-        {"self": self_type, "oldSelf": types.optional_of(self_type) if rule.get("optionalOldSelf") else self_type}, minor, escapes_fields=True
-    )
+class Subject:
+    """`self` at one place of a schema, and the expressions that have been compiled for it."""
+
+    def __init__(self, packed_schema: bytes, is_resource: bool) -> None:
+        self.type = schemas.type_of(orjson.loads(packed_schema), _SELF_TYPE, is_resource)
+        self._program = cache(self._compile)
+        self.worst_cost = cache(lambda program: worst_cost(program.checked, self.type or types.DYN))
+
+    def _compile(self, text: str, is_old_optional: bool, minor: int) -> Program:
+        own = self.type or types.DYN
+        return Program(text, Environment({"self": own, "oldSelf": types.optional_of(own) if is_old_optional else own}, minor, escapes_fields=True))
+
+    def condition(self, rule: Rule, minor: int = NEWEST_MINOR) -> Program:
+        """Raises Unusable."""
+        program = self._program(rule.get("rule") or "", bool(rule.get("optionalOldSelf")), minor)
+        if program.type != types.BOOL:
+            raise Unusable("cel expression must evaluate to a bool")
+        return program
+
+    def message(self, rule: Rule, minor: int = NEWEST_MINOR) -> Program:
+        """Raises Unusable."""
+        try:
+            program = self._program(rule["messageExpression"], bool(rule.get("optionalOldSelf")), minor)
+        except Unusable as error:
+            raise Unusable(f"messageExpression {str(error).removeprefix('program ')}") from None
+        if program.type != types.STRING:
+            raise Unusable("messageExpression must evaluate to a string")
+        return program
 
 
-def compile_condition(rule: Rule, self_type: Type, minor: int = NEWEST_MINOR) -> Program:
-    """Raises Unusable."""
-    program = Program(rule.get("rule") or "", _environment(rule, self_type, minor))
-    if program.type != types.BOOL:
-        raise Unusable("cel expression must evaluate to a bool")
-    return program
+_recent_subject = lru_cache(maxsize=64)(Subject)
 
 
-def compile_message(rule: Rule, self_type: Type, minor: int = NEWEST_MINOR) -> Program:
-    """Raises Unusable."""
-    try:
-        program = Program(rule["messageExpression"], _environment(rule, self_type, minor))
-    except Unusable as error:
-        raise Unusable(f"messageExpression {str(error).removeprefix('program ')}") from None
-    if program.type != types.STRING:
-        raise Unusable("messageExpression must evaluate to a string")
-    return program
+def subject_of(schema: Schema, is_resource: bool) -> Subject:
+    """Generated definitions repeat a part in many places and in each version: it is compiled once."""
+    packed = orjson.dumps(schema)
+    return (_recent_subject if len(packed) <= _REMEMBERED_BYTES_MAX else Subject)(packed, is_resource)
 
 
 def field_path(text: str, schema: Schema) -> str | None:

@@ -7,14 +7,12 @@ from typing import NamedTuple
 
 from kubette.api.cel import schemas
 from kubette.api.cel.checker import usable_minor
-from kubette.api.cel.estimate import worst_cost
 from kubette.api.cel.library.overload import UNKNOWN
 from kubette.api.cel.program import Unusable
 from kubette.api.cel.schemas import Schema
-from kubette.api.cel.types import Type
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, Struct, forbidden, invalid, not_supported, required
-from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, SELF_TYPE, Rule, compile_condition, compile_message, field_path
+from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, Rule, Subject, field_path, subject_of
 
 _EXPRESSION_COST_MAX = 10_000_000
 _SCHEMA_COST_MAX = 100_000_000
@@ -106,27 +104,27 @@ class _Compilation:
     costs: dict[str, int] = field(default_factory=dict)
 
     def place(self, place: _Place, is_resource: bool) -> Iterator[FieldError]:
-        self_type = schemas.type_of(place.schema, SELF_TYPE, is_resource)
-        if self_type is None:
+        subject = subject_of(place.schema, is_resource)
+        if subject.type is None:
             cause = f"failed to construct type information for {KEYWORD} rules: unable to convert structural schema to CEL declarations"
             yield FieldError("Internal error", f"{place.path}.{KEYWORD}", None, f"internal error: {cause}")
             return
         for at, rule in enumerate(place.schema[KEYWORD]):
-            yield from self._rule(rule, self_type, place, f"{place.path}.{KEYWORD}[{at}]")
+            yield from self._rule(rule, subject, place, f"{place.path}.{KEYWORD}[{at}]")
 
-    def _rule(self, rule: Rule, self_type: Type, place: _Place, path: str) -> Iterator[FieldError]:
+    def _rule(self, rule: Rule, subject: Subject, place: _Place, path: str) -> Iterator[FieldError]:
         count = schemas.REQUEST_BYTES_MAX // (schemas.bytes_min(place.schema) + 1) if place.count_max is None else place.count_max
         uses_old_self = False
-        for key, compile_one, times in (("rule", compile_condition, count), ("messageExpression", compile_message, 1)):
+        for key, compile_one, times in (("rule", subject.condition, count), ("messageExpression", subject.message, 1)):
             if not rule.get(key):
                 break
             try:
-                program = compile_one(rule, self_type, usable_minor(self.minor, rule[key] in self.stored))
+                program = compile_one(rule, usable_minor(self.minor, rule[key] in self.stored))
             except Unusable as error:
                 yield invalid(f"{path}.{key}", _shown(rule), str(error))
                 break
             uses_old_self |= key == "rule" and "oldSelf" in program.variables
-            cost = self.costs[f"{path}.{key}"] = min(worst_cost(program.checked, self_type) * times, UNKNOWN)
+            cost = self.costs[f"{path}.{key}"] = min(subject.worst_cost(program) * times, UNKNOWN)
             if cost > _EXPRESSION_COST_MAX and not self.is_unchanged:
                 yield _too_costly(f"{path}.{key}", f"estimated {key} cost", cost / _EXPRESSION_COST_MAX)
         if uses_old_self and place.uncorrelatable:

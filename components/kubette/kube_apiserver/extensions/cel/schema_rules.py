@@ -9,14 +9,14 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from kubette.api.cel import schemas, types, values
+from kubette.api.cel import schemas, values
 from kubette.api.cel.program import BUDGET, OUT_OF_BUDGET, Program, Unusable, as_message
 from kubette.api.cel.schemas import Schema
 from kubette.api.cel.values import NONE, CostExceeded, Optional
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, invalid
-from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, SELF_TYPE, Rule, compile_condition, compile_message, field_path
+from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, Rule, field_path, subject_of
 from kubette.kube_apiserver.extensions.cel.rule_checks import check_rules
 
 __all__ = ["Rules", "check_rules"]
@@ -44,8 +44,8 @@ class _Node:
     @cached_property
     def programs(self) -> list[tuple[Rule, Program, Program | None]]:
         """Raises Unusable: a definition may have been stored by a later release."""
-        own = schemas.type_of(self.schema, SELF_TYPE, self.is_resource) or types.DYN
-        return [(rule, compile_condition(rule, own), compile_message(rule, own) if rule.get("messageExpression") else None) for rule in self.rules]
+        subject = subject_of(self.schema, self.is_resource)
+        return [(rule, subject.condition(rule), subject.message(rule) if rule.get("messageExpression") else None) for rule in self.rules]
 
 
 def _node_of(schema: Schema | None, is_resource: bool = False) -> _Node | None:
