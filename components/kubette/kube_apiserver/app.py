@@ -40,6 +40,8 @@ from kubette.kube_apiserver.extensions.custom_resources import controller, servi
 from kubette.kube_apiserver.extensions.services import Resolver
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.flow_control import controller as flow_controller
+from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.healthz import Check, Health
 from kubette.kube_apiserver.lister import CacheLister
 from kubette.kube_apiserver.node_proxy import Dialer
@@ -152,7 +154,9 @@ class App:
         self.aggregator = Aggregator(self.core, backends)
         proxy = Proxy(self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect)
         others = NonResources(self.core, health, pages, proxy)
-        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom)
+        seats = options.max_requests_inflight + options.max_mutating_requests_inflight
+        self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
+        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate)
 
     def _at_rest(self, registry: metrics.Registry) -> AtRest:
         options = self.config.options
@@ -206,14 +210,15 @@ class App:
                 following = guard(self.custom_resources.run, lambda error: log.error("Failed to follow custom resource definitions", err=error))
                 scope.start(following, "custom-resources")
             scope.start(self.aggregator.run(), "aggregator")
+            fairness = guard(lambda: flow_controller.run(self.core, self.gate), lambda error: log.error("Failed to follow flow schemas", err=error))
+            scope.start(fairness, "priority-and-fairness")
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
             try:
                 await scope.wait()
             finally:
                 await self._stop()
-        if self.core.auditor is not None:
-            self.core.auditor.close()
+        self.core.auditor.close()
         await self.webhooks.connections.close()
         await self.client.close()
 

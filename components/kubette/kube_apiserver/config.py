@@ -96,6 +96,7 @@ def flag_set() -> flags.FlagSet:
     f.string("kubelet-client-key", "", "Path to a client key file for TLS.")
     f.strings("kubelet-preferred-address-types", ADDRESS_TYPES, "List of the preferred NodeAddressTypes to use for kubelet connections.")
     f.duration("kubelet-timeout", 5, "Timeout for kubelet operations.")
+    f.bool("enable-priority-and-fairness", True, "If true, the sum of the two limits of requests in flight is shared out among priority levels.")
     f.int("max-mutating-requests-inflight", 200, "The maximum number of mutating requests in flight at a given time. 0 for no limit.")
     f.int("max-requests-inflight", 400, "The maximum number of non-mutating requests in flight at a given time. 0 for no limit.")
     f.int("min-request-timeout", 1800, "The minimum number of seconds a handler must keep a watch open before timing it out.")

@@ -14,7 +14,8 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import Chain, Lister
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
-from kubette.kube_apiserver.audit.auditor import Auditor, Trail
+from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor
+from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import Authorizer, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.live import Catalogue
@@ -47,7 +48,7 @@ class Core:
     features: FeatureGates
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
-    auditor: Auditor | None = None
+    auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)
 
     _protobuf: Decoder | None = None
 
@@ -84,7 +85,7 @@ class Call:
     query: Mapping[str, str]
     form: Form = PLAIN
     warnings: list[str] = field(default_factory=list)
-    trail: Trail | None = None
+    trail: Trail = UNRECORDED
 
     def context(self) -> Context:
         """What strategies may know of the request."""

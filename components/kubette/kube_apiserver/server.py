@@ -5,8 +5,10 @@ upstream's: request info, deadline, authentication, impersonation, limits, autho
 """
 
 import asyncio
+import contextlib
+import math
 import traceback
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 from aiohttp import web
 
@@ -23,6 +25,7 @@ from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.filters.in_flight import InFlight
+from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
@@ -48,6 +51,8 @@ AUDIT_ID_MAX = 64  # characters of an id that the client chose
 NOBODY = UserInfo("")
 READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
+QUEUE_SHARE, QUEUE_S_MAX = 0.25, 60.0  # how much of its time a request may wait for a seat
+_CLASSIFIED = web.RequestKey("classified", dict)
 
 
 class Server:
@@ -60,8 +65,9 @@ class Server:
         subresources: Mapping[tuple[str, str, str], Handler],
         others: NonResources,
         custom: Serving | None,
+        gate: Gate | None,
     ) -> None:
-        self._custom = custom
+        self._custom, self._gate = custom, gate
         self._core, self._authenticator = core, authenticator
         self._subresources = subresources
         self._others = others
@@ -81,7 +87,6 @@ class Server:
         core = self._core
         audit_id = request.headers.get("Audit-Id", "")[:AUDIT_ID_MAX] or core.new_uid()
         started = core.clock.monotonic()
-        is_audited = core.auditor is not None
         warnings: list[str] = []
         info = request_info.resolve(request.method, request.rel_url.raw_path, request.query)
         try:
@@ -91,28 +96,26 @@ class Server:
         except EtcdError as error:
             result = answer.error(store.translate(error))
         except asyncio.CancelledError:
-            if is_audited and (trail := audit.of(request)) is not None:
-                trail.completed()
+            audit.of(request).completed()
             raise
         except ConnectionError:
             # The client is gone while it was written to. Its reader sees that a moment later and would cancel us: the same end, not a failure to log.
-            if is_audited and (trail := audit.of(request)) is not None:
-                trail.completed()
+            audit.of(request).completed()
             raise asyncio.CancelledError from None
         except Exception as error:
             # A bug: the client gets a Status, the log where it happened, the server lives (upstream's WithPanicRecovery).
             log.error("Recovered from a panic", err=error, method=request.method, path=info.path)
             traceback.print_exception(error)
             result = answer.error(ApiError(500, "InternalError", "This request caused apiserver to panic. Look in the logs for details."))
-            if is_audited and (trail := audit.of(request)) is not None:
-                trail.panicked(error)
+            audit.of(request).panicked(error)
         code = result.status
-        if is_audited and (trail := audit.of(request)) is not None:
-            if isinstance(result, Answer):
-                trail.answered(result)
-            trail.completed()
+        trail = audit.of(request)
+        if isinstance(result, Answer):
+            trail.answered(result)
+        trail.completed()
         self._metrics.observe(info, request, code, core.clock.monotonic() - started)
         if isinstance(result, Answer):
+            result.headers.update(request.get(_CLASSIFIED, ()))
             # What has a form of its own (keys, OpenAPI) keeps it.
             if (code >= 400 or info.path.startswith("/api")) and answer.is_read_by_people(request):
                 result = answer.indented(result)
@@ -126,35 +129,43 @@ class Server:
         try:
             user = await authentication.authenticate(self._authenticator, request)
         except ApiError as error:
-            if core.auditor is not None:
-                trail = core.auditor.begin(request, attributes(request, info, NOBODY), audit_id, received, True, is_known=False)
-                if trail is not None:
-                    trail.unauthenticated(request, error)
+            core.auditor.begin(request, attributes(request, info, NOBODY), audit_id, received, True, is_known=False).unauthenticated(request, error)
             raise
-        if core.auditor is not None:
-            trail = core.auditor.begin(request, attributes(request, info, user), audit_id, received, long_running)
-            if trail is not None:
-                trail.took("authentication", core.clock.monotonic() - began)
+        attrs = attributes(request, info, user)
+        trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
+        trail.took("authentication", core.clock.monotonic() - began)
         if authentication.is_impersonating(request):
-            user = await authentication.impersonate(core.authorizer, request, user)
-            if core.auditor is not None and (trail := audit.of(request)) is not None:
-                trail.impersonated(user)
+            attrs = attributes(request, info, await authentication.impersonate(core.authorizer, request, user))
+            trail.impersonated(attrs.user)
         if long_running:
             self._long_running += 1
             try:
-                return await self._authorized(request, info, user, audit_id, warnings)
+                return await self._authorized(request, info, attrs, audit_id, warnings)
             finally:
                 self._long_running -= 1
-        mutating = request.method not in READ_METHODS
-        self._in_flight.enter(mutating, PRIVILEGED_GROUP in user.groups)
-        self._current.set(self._in_flight.current[mutating], "mutating" if mutating else "readOnly")
+        deadline_s = self._deadline_of(request.query)
         try:
-            async with asyncio.timeout(self._deadline_of(request.query)):
-                return await self._authorized(request, info, user, audit_id, warnings)
+            async with asyncio.timeout(deadline_s), self._seat(request, attrs, deadline_s):
+                return await self._authorized(request, info, attrs, audit_id, warnings)
         except TimeoutError:
             raise status.timeout("request did not complete within requested timeout - context deadline exceeded") from None
+
+    @contextlib.asynccontextmanager
+    async def _seat(self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None) -> AsyncIterator[None]:
+        """Leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
+        gate, mutating = self._gate, request.method not in READ_METHODS
+        if gate is not None:
+            kind = gate.classify(attrs)
+            request[_CLASSIFIED] = kind.headers
+            await gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
+        self._in_flight.enter(mutating, gate is not None or PRIVILEGED_GROUP in attrs.user.groups)
+        self._current.set(self._in_flight.current[mutating], "mutating" if mutating else "readOnly")
+        try:
+            yield
         finally:
             self._in_flight.leave(mutating)
+            if gate is not None:
+                gate.leave(kind)
 
     def _deadline_of(self, query: Mapping[str, str]) -> float | None:
         """--request-timeout, or less if the client says so (`?timeout=5s`, kubectl's --request-timeout). Raises BadRequest."""
@@ -168,15 +179,13 @@ class Server:
         return min(seconds, self._deadline_s or seconds) if seconds > 0 else self._deadline_s or None
 
     async def _authorized(
-        self, request: web.BaseRequest, info: RequestInfo, user: UserInfo, audit_id: str, warnings: list[str]
+        self, request: web.BaseRequest, info: RequestInfo, attrs: AuthzAttributes, audit_id: str, warnings: list[str]
     ) -> Answer | web.StreamResponse:
         core = self._core
-        attrs, began = attributes(request, info, user), core.clock.monotonic()
+        user, trail, began = attrs.user, audit.of(request), core.clock.monotonic()
         decision = await core.authorizer.authorize(attrs)
-        trail = audit.of(request) if core.auditor is not None else None
-        if trail is not None:
-            trail.took("authorization", core.clock.monotonic() - began)
-            trail.decided(decision)
+        trail.took("authorization", core.clock.monotonic() - began)
+        trail.decided(decision)
         if not decision.allowed:
             raise authentication.forbidden(attrs, decision.reason)
         if self._custom is not None and self._may_be_behind(info, self._custom):

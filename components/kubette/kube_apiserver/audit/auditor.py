@@ -1,6 +1,6 @@
 """The audit of requests: one `Trail` for each that the policy wants recorded, written stage by stage (upstream: endpoints/filters/audit.go).
 
-Where nothing is to be recorded there is no trail, and without --audit-policy-file no auditor: then a request costs nothing here.
+Where nothing is to be recorded the trail is `UNRECORDED`, so that nobody has to ask.
 """
 
 from collections.abc import Mapping
@@ -20,6 +20,7 @@ from kubette.kube_apiserver.audit import policy as audit_policy
 from kubette.kube_apiserver.audit.log_backend import Backend, RotatedFile, Standard
 from kubette.kube_apiserver.audit.options import BLOCKING_STRICT
 from kubette.kube_apiserver.audit.policy import Level, Policy
+from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.stdx.clock import Clock
@@ -45,19 +46,26 @@ def read_policy(path: str) -> Policy:
     return policy
 
 
-def build(options: Any, clock: Clock, registry: Registry) -> "Auditor | None":
-    """None where nothing is audited: it takes a policy and a place to write to. Raises StartupError."""
+def build(options: Any, clock: Clock, registry: Registry) -> "Auditor | NoAuditor":
+    """To audit takes a policy and a place to write to. Raises StartupError."""
     policy = read_policy(options.audit_policy_file) if options.audit_policy_file else None
     if not options.audit_log_path:
-        return None
+        return NoAuditor()
     if policy is None:
         log.v(2, "No audit policy file provided, no events will be recorded for log backend")
-        return None
+        return NoAuditor()
     if options.audit_log_path == "-":
         output: log_backend.Output = Standard()
     else:
         output = RotatedFile(options.audit_log_path, options.audit_log_maxsize, options.audit_log_maxbackup, options.audit_log_maxage, clock)
     return Auditor(policy, output, options.audit_log_mode, options.audit_log_format, clock, registry)
+
+
+class NoAuditor:
+    def begin(self, *_: object, is_known: bool = True) -> Trail:
+        return UNRECORDED
+
+    def close(self) -> None: ...
 
 
 class Auditor:
@@ -88,18 +96,18 @@ class Auditor:
 
     def begin(
         self, request: web.BaseRequest, attrs: AuthzAttributes, audit_id: str, received: float, is_long_running: bool, is_known: bool = True
-    ) -> "Trail | None":
+    ) -> Trail:
         """The trail of a request, its first stage written. Raises InternalError when that fails and the mode is strict."""
         outcome = self._policy.evaluate(attrs, is_known)
         self._levels.inc(outcome.level.text)
         if outcome.level is Level.NONE:
-            return None
+            return UNRECORDED
         record = event.head(outcome.level, audit_id, request.path_qs, attrs, received)
         record["sourceIPs"] = event.source_ips(request.headers, request.remote or "")
         agent = request.headers.get("User-Agent", "")
         if agent:
             record["userAgent"] = event.user_agent(agent)
-        trail = Trail(self, record, outcome, is_long_running)
+        trail = RecordedTrail(self, record, outcome, is_long_running)
         request[_KEY] = trail
         if is_known and not self.emit(record, audit_policy.REQUEST_RECEIVED, outcome, record["requestReceivedTimestamp"]) and self._is_strict:
             self._rejected.inc()
@@ -115,15 +123,13 @@ class Auditor:
         return self._backend.put(self._encode(record))
 
 
-class Trail:
+class RecordedTrail(Trail):
     """What is known so far of one request."""
-
-    __slots__ = ("_auditor", "_is_over", "_is_started", "_outcome", "_record", "is_long_running", "preparing_s")
 
     def __init__(self, auditor: Auditor, record: event.Object, outcome: audit_policy.Outcome, is_long_running: bool) -> None:
         self._auditor, self._record, self._outcome = auditor, record, outcome
         self.is_long_running = is_long_running
-        self.preparing_s = 0.0  # in which an object was made ready to be stored
+        self.records_bodies = outcome.level >= Level.REQUEST
         self._is_started = self._is_over = False
 
     def impersonated(self, user: UserInfo) -> None:
@@ -133,10 +139,6 @@ class Trail:
         """What the authorizers said."""
         self.annotate(DECISION, "allow" if decision.allowed else "forbid")
         self.annotate(REASON, decision.reason)
-
-    @property
-    def records_bodies(self) -> bool:
-        return self._outcome.level >= Level.REQUEST
 
     def annotate(self, key: str, value: str) -> None:
         self._record.setdefault("annotations", {})[key] = value
@@ -225,16 +227,13 @@ class Trail:
 _KEY = web.RequestKey("trail", Trail)  # what streams an answer has the request, not the call
 
 
-def of(request: web.BaseRequest) -> Trail | None:
-    """The trail of a request; None where it is not recorded."""
-    return request.get(_KEY)
+def of(request: web.BaseRequest) -> Trail:
+    return request.get(_KEY) or UNRECORDED
 
 
 def started(request: web.BaseRequest, code: int) -> None:
     """For what streams its answer."""
-    trail = of(request)
-    if trail is not None:
-        trail.started(code)
+    of(request).started(code)
 
 
 def _has_certificate(request: web.BaseRequest) -> bool:

@@ -120,11 +120,7 @@ class PostStart:
     async def _flow_control(self) -> None:
         group = "flowcontrol.apiserver.k8s.io"
         await _together(self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels())
-        now = self._core.now()
-        await _together(
-            self._ensure_with_status(group, "flowschemas", one, {"conditions": [flow_control.dangling(one, now, is_found=True)]})
-            for one in flow_control.flow_schemas()
-        )
+        await _together(self._ensure(group, "flowschemas", one) for one in flow_control.flow_schemas())
 
     async def _ensure(self, group: str, resource: str, wanted: dict[str, Any]) -> None:
         await self._loopback.ensure(group, resource, wanted)

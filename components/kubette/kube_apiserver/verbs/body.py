@@ -35,8 +35,7 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
         type_meta.check_sent(obj, call.resource.kind)
     check_kind(call, obj, api_version, kind)
     conform(call, obj, schema, field_validation, decoded.duplicates)
-    if call.trail is not None:
-        call.trail.sent(obj)
+    call.trail.sent(obj)
     return obj
 
 

@@ -47,6 +47,5 @@ async def create_named(call: Call, obj: dict[str, Any], opts: options.WriteOptio
     async with hooks.allocating(call, obj, None, opts.dry_run):
         prepared = await write.prepare_create(call, obj, opts)
         record = await persist.create(call, prepared, opts.dry_run)
-    if call.trail is not None:
-        call.trail.named(record.name)
+    call.trail.named(record.name)
     return record

@@ -77,7 +77,7 @@ async def read_options(call: Call) -> DeleteOptions:
                 given[name] = is_true(query[name])
         if query.get("dryRun"):
             given["dryRun"] = [query["dryRun"]]
-    if call.trail is not None and raw:
+    if raw:
         call.trail.sent(given)
     opts = parse_options(given)
     if (call.resource.stored.group, call.resource.stored.kind) == ("batch", "Job") and not opts.policy and opts.orphan_dependents is None:

@@ -80,8 +80,7 @@ class Change:
 async def read(call: Call, field_validation: str) -> Change:
     """The request's patch. Raises UnsupportedMediaType and BadRequest."""
     patch_type, raw = media_type(call), await bodies.read(call.request)
-    if call.trail is not None:
-        call.trail.patched(raw, patch_type)
+    call.trail.patched(raw, patch_type)
     prefix = "" if patch_type == STRATEGIC else "error decoding patch: "
     try:
         document = codec.decode_json(raw)
@@ -145,8 +144,7 @@ async def _finish(call: Call, patched: Object, old: Object, opts: options.WriteO
 async def read_configuration(call: Call, api_version: str, kind: str, field_validation: str) -> Object:
     """The object of an apply. Raises BadRequest."""
     raw = await bodies.read(call.request)
-    if call.trail is not None:
-        call.trail.patched(raw, APPLY)
+    call.trail.patched(raw, APPLY)
     repeated: list[str] = []
     try:
         config = codec.decode_yaml(raw, repeated)

@@ -28,7 +28,6 @@ def dry_record(store: Store, obj: Object) -> Record:
 
 async def _measured(call: Call, work: Awaitable[Record]) -> Record:
     """For the audit: how long the storage took, less the time for which it asked what to write."""
-    assert call.trail is not None
     clock, before = call.core.clock, call.trail.preparing_s
     began = clock.monotonic()
     record = await work
@@ -46,7 +45,7 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
         obj = await call.resource.codec.to_storage(obj)
     if not dry_run:
         work = store.create(namespace, name, obj, ttl_of(call))
-        return await call.resource.read_one(await (work if call.trail is None else _measured(call, work)))
+        return await call.resource.read_one(await _measured(call, work))
     if await store.find(namespace, name) is not None:
         raise status.already_exists(store.kind.group_resource, name)
     return await call.resource.read_one(dry_record(store, obj))
@@ -60,7 +59,7 @@ async def update(call: Call, change: Update, dry_run: bool, create: bool = False
         change = _converting(call, call.resource.codec, change)
     if not dry_run:
         work = store.update(info.namespace, info.name, change, ttl_of(call), create)
-        return await call.resource.read_one(await (work if call.trail is None else _measured(call, work)))
+        return await call.resource.read_one(await _measured(call, work))
     found = await store.find(info.namespace, info.name)
     if found is None and not create:
         raise status.not_found(store.kind.group_resource, info.name)

@@ -42,8 +42,8 @@ def attributes(
         dry_run,
         options or {},
         call.warnings,
-        call.trail.annotate if call.trail is not None else None,
-        call.trail is not None and call.trail.records_bodies,
+        call.trail.annotate,
+        call.trail.records_bodies,
     )
     attrs.request = admitted_request.of(call, operation, obj, attrs.options)
     return attrs
@@ -95,7 +95,6 @@ def _drop_repeated_owners(call: Call, metadata: Object) -> None:
 
 async def _measured(call: Call, work: Awaitable[T]) -> T:
     """For the audit: how long it took from the decoded object to the one that may be stored."""
-    assert call.trail is not None
     began = call.core.clock.monotonic()
     prepared = await work
     call.trail.prepared(call.core.clock.monotonic() - began)
@@ -113,8 +112,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
 
 def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
     """A new object as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
-    work = _admit_create(call, obj, options)
-    return work if call.trail is None else _measured(call, work)
+    return _measured(call, _admit_create(call, obj, options))
 
 
 async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Object:
@@ -157,8 +155,7 @@ async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Ob
 
 def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
     """An admitted object, ready for storage."""
-    work = _prepare_create(call, obj, options)
-    return work if call.trail is None else _measured(call, work)
+    return _measured(call, _prepare_create(call, obj, options))
 
 
 async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Object:
@@ -220,8 +217,7 @@ def prepare_update(
     call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str = "", tracked: bool = False
 ) -> Awaitable[Object | Remove]:
     """A changed object ready for storage, or its removal when the last finalizer of a deleted object goes."""
-    work = _prepare_update(call, obj, old, options, subresource, tracked)
-    return work if call.trail is None else _measured(call, work)
+    return _measured(call, _prepare_update(call, obj, old, options, subresource, tracked))
 
 
 async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool) -> Object | Remove:

@@ -9,7 +9,8 @@ from aiohttp.test_utils import make_mocked_request
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.audit import options, policy
-from kubette.kube_apiserver.audit.auditor import Auditor, Trail
+from kubette.kube_apiserver.audit.auditor import Auditor
+from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -38,7 +39,7 @@ def auditor(output: Memory, mode: str = options.BLOCKING, registry: Registry | N
 
 def begin(made: Auditor, is_long_running: bool = False) -> Trail:
     trail = made.begin(make_mocked_request("GET", "/api/v1/pods?watch=1"), WATCH, "an-id", 1_700_000_000.0, is_long_running)
-    assert trail is not None
+    assert trail is not UNRECORDED
     return trail
 
 

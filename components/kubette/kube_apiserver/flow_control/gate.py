@@ -1,0 +1,126 @@
+"""The filter of priority and fairness: a request waits here for a seat, or is told 429."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from kubette.apimachinery import meta, status
+from kubette.component_base.metrics import Registry
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
+from kubette.kube_apiserver.bootstrap import flow_control as defaults
+from kubette.kube_apiserver.filters import in_flight
+from kubette.kube_apiserver.flow_control import matching
+from kubette.kube_apiserver.flow_control.seats import Level, Rejected, Seats
+
+Object = dict[str, Any]
+
+CATCH_ALL = "catch-all"
+MANDATORY = ("exempt", CATCH_ALL)
+USERS_MAX = 10_000  # whose rules are remembered
+_WAIT_BUCKETS = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
+
+
+class Class(NamedTuple):
+    """The requests of one FlowSchema."""
+
+    schema: Object
+    level: Level
+    labels: tuple[str, str]
+    headers: dict[str, str]
+
+
+class Gate:
+    """Works by upstream's suggested configuration until it is told the stored one."""
+
+    def __init__(self, seats: int, registry: Registry) -> None:
+        self._seats = Seats(seats)
+        self._has_turn_coming = False
+        prefix, by = "apiserver_flowcontrol_", ("flow_schema", "priority_level")
+        self._dispatched = registry.counter(prefix + "dispatched_requests_total", "[BETA] Number of requests that got a seat.", by)
+        self._rejected = registry.counter(prefix + "rejected_requests_total", "[BETA] Number of requests that were refused.", (*by, "reason"))
+        self._executing = registry.gauge(prefix + "current_executing_requests", "[BETA] Number of requests that have a seat.", by)
+        self._waiting = registry.gauge(prefix + "current_inqueue_requests", "[BETA] Number of requests that wait for a seat.", by)
+        self._nominal = registry.gauge(prefix + "nominal_limit_seats", "[BETA] Seats of each priority level.", by[1:])
+        self._waited = registry.histogram(prefix + "request_wait_duration_seconds", "[BETA] Time spent in a queue.", ("execute", *by), _WAIT_BUCKETS)
+        self.configure(defaults.flow_schemas(), defaults.priority_levels())
+
+    def configure(self, schemas: Sequence[Object], levels: Sequence[Object]) -> None:
+        """A schema whose level does not exist is passed over."""
+        named = _with_mandatory(levels, defaults.priority_levels())
+        self._seats.configure(named.values())
+        self._nominal.clear()
+        for name in named:
+            self._nominal.set(self._seats.levels[name].nominal, name)
+        self._classes: list[Class] = []
+        for schema in sorted(_with_mandatory(schemas, defaults.flow_schemas()).values(), key=matching.precedence):
+            if (name := schema["spec"]["priorityLevelConfiguration"]["name"]) in named:
+                level = self._seats.levels[name]
+                headers = {"X-Kubernetes-Pf-Flowschema-Uid": schema["metadata"].get("uid", ""), "X-Kubernetes-Pf-Prioritylevel-Uid": level.uid}
+                self._classes.append(Class(schema, level, (meta.name(schema), name), headers))
+        self._rules: dict[tuple[str, ...], list[tuple[Object, Class]]] = {}
+
+    def classify(self, asked: AuthzAttributes) -> Class:
+        who = (asked.user.name, *asked.user.groups)
+        if who not in self._rules:
+            if len(self._rules) >= USERS_MAX:
+                self._rules.clear()
+            self._rules[who] = [(rule, each) for each in self._classes for rule in matching.rules_for(each.schema, asked.user)]
+        for rule, found in self._rules[who]:
+            if matching.covers(rule, asked):
+                return found
+        return next((each for each in self._classes if each.labels[0] == CATCH_ALL), self._classes[-1])
+
+    async def enter(self, kind: Class, asked: AuthzAttributes, patience_s: float) -> None:
+        """Take a seat, which `leave` gives back. Raises TooManyRequests."""
+        self._plan_turn()
+        if not self._seats.maybe_take(kind.level):
+            try:
+                await self._wait(kind, matching.flow(kind.schema, asked), patience_s)
+            except Rejected as reason:
+                self._rejected.inc(*kind.labels, str(reason))
+                raise status.too_many_requests(in_flight.MESSAGE, in_flight.RETRY_AFTER_S) from None
+        else:
+            self._waited.observe(0, "true", *kind.labels)
+        self._dispatched.inc(*kind.labels)
+        self._executing.inc(*kind.labels)
+
+    def leave(self, kind: Class) -> None:
+        self._executing.inc(*kind.labels, by=-1)
+        self._release(kind.level)
+
+    def _release(self, level: Level) -> None:
+        self._seats.release(level)
+        self._plan_turn()
+
+    async def _wait(self, kind: Class, flow: str, patience_s: float) -> None:
+        loop, seated, is_let_in = asyncio.get_running_loop(), asyncio.Event(), False
+        number, began = kind.level.enqueue(flow, seated), loop.time()
+        self._waiting.inc(*kind.labels)
+        try:
+            async with asyncio.timeout(patience_s):
+                is_let_in = await seated.wait()
+        except TimeoutError:
+            raise Rejected("time-out") from None
+        finally:
+            self._waiting.inc(*kind.labels, by=-1)
+            self._waited.observe(loop.time() - began, str(is_let_in).lower(), *kind.labels)
+            if not seated.is_set():
+                kind.level.withdraw(number, seated)
+            elif not is_let_in:  # its seat came in the moment in which it gave up
+                self._release(kind.level)
+
+    def _plan_turn(self) -> None:
+        if not self._has_turn_coming:
+            self._has_turn_coming = True
+            asyncio.get_running_loop().call_soon(self._turn)
+
+    def _turn(self) -> None:
+        self._has_turn_coming = False
+        for seated in self._seats.next_turn():
+            seated.set()
+            self._plan_turn()
+
+
+def _with_mandatory(stored: Sequence[Object], suggested: Sequence[Object]) -> dict[str, Object]:
+    """By name. Deleting them locks no administrator out, and leaves no request without a class."""
+    return {meta.name(each): each for each in (*(one for one in suggested if meta.name(one) in MANDATORY), *stored)}

@@ -1,0 +1,54 @@
+"""Pure: whether a FlowSchema is about a request, and which flow of it the request belongs to."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
+
+Object = dict[str, Any]
+
+
+def precedence(schema: Object) -> tuple[int, str]:
+    """The least that matches counts."""
+    return schema["spec"]["matchingPrecedence"], schema["metadata"]["name"]
+
+
+def rules_for(schema: Object, user: UserInfo) -> list[Object]:
+    return [rule for rule in schema["spec"].get("rules") or () if any(_is(user, subject) for subject in rule["subjects"])]
+
+
+def covers(rule: Object, asked: AuthzAttributes) -> bool:
+    if asked.is_resource:
+        return any(_covers_resource(each, asked) for each in rule.get("resourceRules") or ())
+    return any(_covers_path(each, asked) for each in rule.get("nonResourceRules") or ())
+
+
+def flow(schema: Object, asked: AuthzAttributes) -> str:
+    method = (schema["spec"].get("distinguisherMethod") or {}).get("type")
+    return f"{schema['metadata']['name']}/{asked.user.name if method == 'ByUser' else asked.namespace if method == 'ByNamespace' else ''}"
+
+
+def _is(user: UserInfo, subject: Object) -> bool:
+    if subject["kind"] == "User":
+        return subject["user"]["name"] in ("*", user.name)
+    if subject["kind"] == "Group":
+        return subject["group"]["name"] in ("*", *user.groups)
+    account, (prefix, _, name) = subject["serviceAccount"], user.name.rpartition(":")
+    return prefix == f"system:serviceaccount:{account['namespace']}" and account["name"] in ("*", name)
+
+
+def _has(listed: Sequence[str], value: str) -> bool:
+    return "*" in listed or value in listed
+
+
+def _covers_resource(rule: Object, asked: AuthzAttributes) -> bool:
+    resource = f"{asked.resource}/{asked.subresource}" if asked.subresource else asked.resource
+    if not (_has(rule["resources"], resource) and _has(rule["verbs"], asked.verb) and _has(rule["apiGroups"], asked.group)):
+        return False
+    return _has(rule.get("namespaces") or (), asked.namespace) if asked.namespace else bool(rule.get("clusterScope"))
+
+
+def _covers_path(rule: Object, asked: AuthzAttributes) -> bool:
+    """A path stands for all below it too."""
+    below = (url in ("*", asked.path) or asked.path.startswith(url.removesuffix("*").rstrip("/") + "/") for url in rule["nonResourceURLs"])
+    return _has(rule["verbs"], asked.verb) and any(below)

@@ -1,0 +1,123 @@
+"""Pure: which request may be worked on now, which waits, and which is refused.
+
+Each priority level has its share of the server's seats, and borrows what others may lend and do not use. A flow waits in the shortest queue of a hand
+that its name deals it (shuffle sharding), and queues take turns: one greedy client fills its own hand only.
+
+Seats alone would not protect a server of one thread, where a request that never waits holds no seat while the next one arrives. So a level that has queues
+begins only a few requests in each turn of the event loop, and the other levels get theirs in between.
+"""
+
+import hashlib
+import math
+from collections import deque
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+Object = dict[str, Any]
+
+BEGUN_A_TURN_MAX = 16
+
+
+class Rejected(Exception):
+    """The text is upstream's reason: concurrency-limit, queue-full, time-out."""
+
+
+@dataclass(slots=True)
+class Level:
+    """A PriorityLevelConfiguration at work."""
+
+    name: str
+    uid: str = ""
+    is_exempt: bool = False
+    nominal: int = 0
+    lendable: int = 0
+    seats_max: float = math.inf
+    queuing: Object | None = None
+    executing: int = 0
+    begun: int = 0  # in this turn
+    queues: dict[int, deque[Any]] = field(default_factory=dict)  # those in which somebody waits; whose turn it is comes first
+
+    def enqueue(self, flow: str, ticket: Any) -> int:
+        """Answers the number of the queue. Raises Rejected."""
+        if self.queuing is None:
+            raise Rejected("concurrency-limit")
+        number = min(_hand(flow, self.queuing["queues"], self.queuing["handSize"]), key=lambda each: len(self.queues.get(each, ())))
+        if len(self.queues.get(number, ())) >= self.queuing["queueLengthLimit"]:
+            raise Rejected("queue-full")
+        self.queues.setdefault(number, deque()).append(ticket)
+        return number
+
+    def withdraw(self, number: int, ticket: Any) -> None:
+        self.queues[number].remove(ticket)
+        if not self.queues[number]:
+            del self.queues[number]
+
+    def dequeue(self) -> Any:
+        number = next(iter(self.queues))
+        queue = self.queues.pop(number)
+        if len(queue) > 1:
+            self.queues[number] = queue
+        return queue.popleft()
+
+
+class Seats:
+    """All levels of one server. Who got a seat, by `maybe_take` or from `next_turn`, gives it back by `release`."""
+
+    def __init__(self, total: int) -> None:
+        self._total = total
+        self.levels: dict[str, Level] = {}
+
+    def configure(self, configurations: Iterable[Object]) -> None:
+        """Requests under way keep their seats; a level that is gone stays while some are."""
+        wanted = [(each["metadata"], each["spec"], each["spec"].get("limited") or each["spec"].get("exempt") or {}) for each in configurations]
+        all_shares = sum(terms.get("nominalConcurrencyShares", 0) for _, _, terms in wanted) or 1
+        names = {metadata["name"] for metadata, _, _ in wanted}
+        self.levels = {name: level for name, level in self.levels.items() if name in names or level.executing or level.queues}
+        for metadata, spec, terms in wanted:
+            level = self.levels.setdefault(metadata["name"], Level(metadata["name"]))
+            level.uid, level.is_exempt = metadata.get("uid", ""), spec["type"] == "Exempt"
+            level.nominal = math.ceil(self._total * terms.get("nominalConcurrencyShares", 0) / all_shares)
+            level.lendable = round(level.nominal * terms.get("lendablePercent", 0) / 100)
+            borrowing = terms.get("borrowingLimitPercent")
+            level.seats_max = math.inf if borrowing is None else level.nominal + round(level.nominal * borrowing / 100)
+            level.queuing = (terms.get("limitResponse") or {}).get("queuing")
+
+    def maybe_take(self, level: Level) -> bool:
+        """A seat at once, unless others wait for one."""
+        return not level.queues and self._maybe_seat(level)
+
+    def release(self, level: Level) -> None:
+        level.executing -= 1
+
+    def next_turn(self) -> Iterator[Any]:
+        """The tickets that have a seat now."""
+        for level in self.levels.values():
+            level.begun = 0
+            while level.queues and self._maybe_seat(level):
+                yield level.dequeue()
+
+    def _maybe_seat(self, level: Level) -> bool:
+        if level.queuing is not None and level.begun >= BEGUN_A_TURN_MAX:
+            return False
+        # As upstream, a level without any share still works on one request at a time.
+        if not level.is_exempt and level.executing >= max(level.nominal, 1) and (level.executing >= level.seats_max or self._spare() <= 0):
+            return False
+        level.executing += 1
+        level.begun += 1
+        return True
+
+    def _spare(self) -> int:
+        """What is offered, less what is borrowed."""
+        return sum(min(level.lendable, level.nominal - level.executing) for level in self.levels.values())
+
+
+def _hand(flow: str, queues: int, size: int) -> list[int]:
+    """`size` different queues, the same for a flow each time."""
+    entropy, hand = int.from_bytes(hashlib.sha256(flow.encode()).digest()), list[int]()
+    for left in range(queues, queues - size, -1):
+        entropy, card = divmod(entropy, left)
+        for dealt in sorted(hand):
+            card += card >= dealt
+        hand.append(card)
+    return hand

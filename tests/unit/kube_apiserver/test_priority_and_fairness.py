@@ -1,0 +1,116 @@
+"""Requests are sorted into priority levels, and none can take the seats of another."""
+
+import asyncio
+import random
+
+import pytest
+
+from harness import api_in_process
+from kubette.apimachinery.status import ApiError
+from kubette.component_base.metrics import Registry
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
+from kubette.kube_apiserver.bootstrap import flow_control as defaults
+from kubette.kube_apiserver.flow_control import controller
+from kubette.kube_apiserver.flow_control.gate import Gate
+from kubette.kube_apiserver.flow_control.seats import BEGUN_A_TURN_MAX, Rejected, Seats
+
+API = "/apis/flowcontrol.apiserver.k8s.io/v1"
+LEASE = {"verb": "update", "group": "coordination.k8s.io", "resource": "leases"}
+
+
+def asks(name, *groups, **what):
+    return AuthzAttributes(UserInfo(name, groups=(*groups, "system:authenticated")), **{"verb": "list", "resource": "pods", "namespace": "a", **what})
+
+
+def seats(total):
+    made = Seats(total)
+    made.configure(defaults.priority_levels())
+    return made
+
+
+def fill(made, name):
+    while not list(made.next_turn()) and made.maybe_take(made.levels[name]):
+        pass
+    return made.levels[name].executing
+
+
+@pytest.mark.parametrize(
+    ("asked", "level"),
+    [
+        (asks("admin", "system:masters"), "exempt"),
+        (asks("user", verb="get", is_resource=False, path="/readyz/etcd"), "exempt"),
+        (asks("user", verb="get", is_resource=False, path="/readyzz"), "global-default"),
+        (asks("system:kube-scheduler", **LEASE), "leader-election"),
+        (asks("system:kube-scheduler"), "workload-high"),
+        (asks("system:node:n", "system:nodes", resource="nodes", subresource="status", namespace=""), "node-high"),
+        (asks("system:node:n", "system:nodes"), "system"),
+        (asks("system:serviceaccount:kube-system:x", "system:serviceaccounts"), "workload-high"),
+        (asks("system:serviceaccount:a:x", "system:serviceaccounts", **LEASE), "workload-low"),
+        (AuthzAttributes(UserInfo("in no group"), "get"), "catch-all"),
+    ],
+)
+def test_a_request_has_the_level_of_the_first_schema_that_covers_it(asked, level):
+    assert Gate(600, Registry()).classify(asked).level.name == level
+
+
+def test_a_level_borrows_what_is_lendable_and_the_lenders_keep_their_own():
+    made = seats(600)
+    assert (made.levels["global-default"].nominal, made.levels["workload-low"].nominal) == (49, 245)
+    assert fill(made, "global-default") == 49 + sum(each.lendable for each in made.levels.values() if each.name != "global-default")
+    assert (fill(made, "leader-election"), fill(made, "node-high")) == (25, 98)
+
+
+def test_a_greedy_flow_fills_only_its_own_queues_and_a_modest_one_passes_it():
+    made = seats(600)
+    level = made.levels["global-default"]
+    for _ in range(6 * 50):
+        level.enqueue("greedy", "greedy")
+    with pytest.raises(Rejected, match="queue-full"):
+        level.enqueue("greedy", "greedy")
+    level.enqueue("modest", "modest")
+    first_turn = list(made.next_turn())
+    assert (len(first_turn), first_turn.index("modest")) == (BEGUN_A_TURN_MAX, 6)
+
+
+@pytest.mark.parametrize("seed", range(5))
+async def test_no_seat_is_lost_whenever_requests_give_up(seed):
+    rng, gate, asked = random.Random(seed), Gate(10, Registry()), asks("user")
+    kind = gate.classify(asked)
+
+    async def request():
+        await gate.enter(kind, asked, rng.choice((0, 600)))
+        try:
+            await asyncio.sleep(0)
+        finally:
+            gate.leave(kind)
+
+    running = [asyncio.create_task(request()) for _ in range(100)]
+    for task in rng.sample(running, 50):
+        await asyncio.sleep(0)
+        task.cancel()
+    ends = await asyncio.gather(*running, return_exceptions=True)
+    assert {type(end) for end in ends} == {type(None), ApiError, asyncio.CancelledError}
+    assert (kind.level.executing, kind.level.queues) == (0, {})
+
+
+async def test_an_own_schema_dangles_until_its_level_exists_and_then_limits(tmp_path):
+    everything = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "clusterScope": True}
+    rule = {"subjects": [{"kind": "User", "user": {"name": "noisy"}}], "resourceRules": [everything]}
+    limited = {"nominalConcurrencyShares": 0, "borrowingLimitPercent": 0, "limitResponse": {"type": "Reject"}}
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"generateName": "n"}}
+    async with api_in_process.serving(tmp_path) as api:
+
+        async def dangling_after(resource, spec):
+            assert (await api("POST", f"{API}/{resource}", {"metadata": {"name": "jail"}, "spec": spec})).status == 201
+            await api("GET", f"{API}/{resource}")  # the cache has it
+            await controller.reconcile(api.app.core, api.app.gate)
+            return (await api("GET", f"{API}/flowschemas")).body["items"][0]["status"]["conditions"][0]["status"]
+
+        assert await dangling_after("flowschemas", {"priorityLevelConfiguration": {"name": "jail"}, "rules": [rule]}) == "True"
+        assert await dangling_after("prioritylevelconfigurations", {"type": "Limited", "limited": limited}) == "False"
+        noisy = asks("noisy", namespace="")
+        await api.app.gate.enter(api.app.gate.classify(noisy), noisy, 600)  # takes its one seat
+        refused = await api("POST", "/api/v1/namespaces", namespace, **{"Impersonate-User": "noisy"})
+        assert (refused.status, refused.headers["Retry-After"]) == (429, "1")
+        assert refused.headers["X-Kubernetes-Pf-Flowschema-Uid"] == (await api("GET", f"{API}/flowschemas/jail")).body["metadata"]["uid"]
+        assert 'rejected_requests_total{flow_schema="jail",priority_level="jail",reason="concurrency-limit"} 1' in (await api("GET", "/metrics")).body
