@@ -1,6 +1,7 @@
 """The source keeps the rules that neither ruff nor import-linter know. What fails here says what to do instead."""
 
 import ast
+import graphlib
 import re
 import tomllib
 from collections.abc import Iterator
@@ -82,6 +83,11 @@ def test_every_module_says_what_it_is() -> None:
     silent = [relative(path) for module, path in MODULES.items() if not ast.get_docstring(tree(module))]
     silent += [relative(path) for path in TESTS if path.name != "__init__.py" and not ast.get_docstring(ast.parse(path.read_text()))]
     assert silent == []
+
+
+def test_imports_make_no_circle() -> None:
+    ours = {module: {name for name in imports(module) if name in MODULES and name != module} for module in MODULES}
+    assert len(list(graphlib.TopologicalSorter(ours).static_order())) == len(MODULES)  # a CycleError names the circle
 
 
 def test_pure_modules_keep_their_word() -> None:
