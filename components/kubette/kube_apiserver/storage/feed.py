@@ -7,6 +7,9 @@ notices (whose order etcd got wrong for years, #15220). A consistent read is the
 
 Several events of one revision arrive in one response; subscribers are woken once a response.
 
+A gRPC stream yields one response in a turn of the event loop, while any number of writes go out in one. On a busy server the stream would fall behind for
+good, so writers wait for it when it does (`keep_pace`).
+
 An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are looked up again (`landmark`) before
 anything that follows is believed. If they are not there, every subscriber lists again and its watchers are told 410: what they know did not happen.
 """
@@ -30,6 +33,7 @@ log = logs.logger(__name__)
 
 WAIT_LIMIT_S = 3.0  # upstream's blockTimeout: how long a read waits for the stream before it gives up
 MAX_WAITERS = 100_000
+LAG_REVISIONS_MAX = 32
 
 
 class Rewound(EtcdError):
@@ -213,6 +217,21 @@ class Feed:
         except TimeoutError:
             raise TooLarge(self.revision) from None
 
+    async def keep_pace(self, written: int) -> None:
+        """Holds up the answer to a write that is far ahead of the stream. The write has happened: a stream that stands still does not fail it."""
+        if written - self.revision > LAG_REVISIONS_MAX and self._watcher is not None and self._watcher.is_open:
+            with contextlib.suppress(TooLarge):
+                await self._catch_up(written)
+
+    async def _catch_up(self, revision: int) -> None:
+        """As `wait_for`, for a revision that etcd has reached: it gives up only when the stream stands still."""
+        while (before := self.revision) < revision:
+            try:
+                await self.wait_for(revision)
+            except TooLarge:
+                if self.revision <= before:
+                    raise
+
     async def wait_for_seen(self, revision: int) -> None:
         """As `wait_for`, for a revision that a client says it has seen. When etcd itself has not come that far the client saw another history: TooLarge at once."""
         if revision <= self.revision:
@@ -273,7 +292,7 @@ class Feed:
         if self._watcher is None or not self._watcher.is_open:
             # etcd is back before the watch is: until its history has been recognised its revision says nothing about what is in the caches.
             await self._wait_resumed()
-        await self.wait_for(revision)
+        await self._catch_up(revision)
         return revision
 
     async def _wait_resumed(self) -> None:

@@ -72,7 +72,7 @@ class Store:
         self._raw = client
         self._values = client if sealed is None else sealed
         self.cacher = Cacher(kind, etcd_prefix, self._values, feed, clock, capacity, sealed)
-        self._sealed, self._leases = sealed, leases
+        self._sealed, self._leases, self._feed = sealed, leases, feed
         self._head = self.cacher.head
         self._prefix = self.cacher.prefix
 
@@ -135,9 +135,10 @@ class Store:
             raise translate(error) from error
         if not answer.succeeded:
             raise status.already_exists(self.kind.group_resource, name)
-        return self._written(namespace, name, value, int(answer.header.revision))
+        return await self._written(namespace, name, value, int(answer.header.revision))
 
-    def _written(self, namespace: str, name: str, value: bytes, revision: int) -> Record:
+    async def _written(self, namespace: str, name: str, value: bytes, revision: int) -> Record:
+        await self._feed.keep_pace(revision)
         return Record(keys.relative_key(self.kind, namespace, name), revision, record.with_revision(self._head, value, revision))
 
     async def update(self, namespace: str, name: str, change: Update, ttl_s: int = 0, create: bool = False) -> Record:
@@ -191,7 +192,7 @@ class Store:
             if isinstance(new, Remove):
                 answer = await self._values.delete_if(key, revision)
                 if answer.succeeded:
-                    return self._written(namespace, name, record.encode(new.object), int(answer.header.revision))
+                    return await self._written(namespace, name, record.encode(new.object), int(answer.header.revision))
             else:
                 value = record.encode(new)
                 if current is not None and _same(current.data, record.with_revision(self._head, value, revision)):
@@ -200,7 +201,7 @@ class Store:
                 lease = await self._leases.lease_for(ttl_s) if ttl_s else 0
                 answer = await self._values.put_if(key, value, revision, lease=lease)
                 if answer.succeeded:
-                    return self._written(namespace, name, value, int(answer.header.revision))
+                    return await self._written(namespace, name, value, int(answer.header.revision))
         except EtcdError as error:
             raise translate(error) from error
         found = answer.responses[0].response_range.kvs
