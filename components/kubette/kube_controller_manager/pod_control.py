@@ -13,17 +13,27 @@ from kubette.kube_controller_manager import ownership
 
 Object = dict[str, Any]
 
+# Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of the other controllers.
+WRITES_MAX = 32
+
+
+def settling_s(pods: int) -> float:
+    """How long an owner collects news of its pods before it looks. Each look reads all of them, so a large one looks less often."""
+    return pods // 100 * 0.03
+
 
 class PodControl:
     """`owner`s passed in must name their kind (`apiVersion`, `kind`)."""
 
     def __init__(self, client: Client, recorder: events.Recorder) -> None:
         self._client, self._recorder = client, recorder
+        self._writing = asyncio.Semaphore(WRITES_MAX)
 
     async def create(self, owner: Object, namespace: str, pod: Object) -> Object:
         """Raises what the API server answers, after telling it as an event."""
         try:
-            created = await self._client.create(resources.PODS, namespace, pod)
+            async with self._writing:
+                created = await self._client.create(resources.PODS, namespace, pod)
         except FAILURES as error:
             # In a namespace that is going away, failing is what must happen.
             if not _is_namespace_terminating(error):
@@ -35,7 +45,8 @@ class PodControl:
     async def delete(self, owner: Object, pod: Object) -> None:
         """A pod that is gone already counts as deleted."""
         try:
-            await self._client.delete(resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod))
+            async with self._writing:
+                await self._client.delete(resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod))
         except FAILURES as error:
             if status.is_not_found(error):
                 return

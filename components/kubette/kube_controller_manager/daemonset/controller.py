@@ -33,7 +33,7 @@ class DaemonSetController:
         self._revisions = context.informer(resources.CONTROLLERREVISIONS, {NAMESPACE: by_namespace})
         caches = (self._sets, self._pods, self._nodes, self._revisions)
         self._controller = context.controller("daemonset", self.reconcile, caches, context.options.concurrent_daemonset_syncs)
-        self._sets.on_change(self._controller.enqueue)
+        self._sets.on_change(lambda daemon_set: self._enqueue_soon(key_of(daemon_set)))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
         self._nodes.add_handler(Handler(self._node_added, self._node_updated, lambda _: self._enqueue_all()))
 
@@ -52,26 +52,29 @@ class DaemonSetController:
         key = self._owner_key(pod)
         if key is not None:
             self._expectations.creation_observed(key)
-            self._controller.enqueue_key(key)
+            self._enqueue_soon(key)
 
     def _pod_updated(self, old: Object, new: Object) -> None:
         for key in {k for k in (self._owner_key(old), self._owner_key(new)) if k is not None}:
-            self._controller.enqueue_key(key)
+            self._enqueue_soon(key)
 
     def _pod_deleted(self, pod: Object) -> None:
         key = self._owner_key(pod)
         if key is not None:
             self._expectations.deletion_observed(key, key_of(pod))
-            self._controller.enqueue_key(key)
+            self._enqueue_soon(key)
+
+    def _enqueue_soon(self, key: str) -> None:
+        self._controller.enqueue_after(key, pod_control.settling_s(len(self._nodes.store)))
 
     def _enqueue_all(self) -> None:
         for daemon_set in self._sets.list():
-            self._controller.enqueue(daemon_set)
+            self._enqueue_soon(key_of(daemon_set))
 
     def _node_added(self, node: Object) -> None:
         for daemon_set in self._sets.list():
             if nodes.should_run(daemon_set, node)[0]:
-                self._controller.enqueue(daemon_set)
+                self._enqueue_soon(key_of(daemon_set))
 
     def _node_updated(self, old: Object, new: Object) -> None:
         # Heartbeats change neither labels nor taints, and come all the time.
@@ -79,7 +82,7 @@ class DaemonSetController:
             return
         for daemon_set in self._sets.list():
             if nodes.should_run(daemon_set, old) != nodes.should_run(daemon_set, new):
-                self._controller.enqueue(daemon_set)
+                self._enqueue_soon(key_of(daemon_set))
 
     async def reconcile(self, key: str) -> Result:
         daemon_set = self._sets.get(key)

@@ -1,5 +1,6 @@
 """Carries out the plans for ReplicaSets, and for ReplicationControllers, which differ in their selector only."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, selectors
@@ -7,14 +8,18 @@ from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.resources import Resource
-from kubette.client.store import by_namespace, key_of
+from kubette.client.store import by_controller_uid, by_namespace, key_of
 from kubette.kube_controller_manager import expectations, objects, pod_control, pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.replicaset import plan
 
 Object = dict[str, Any]
 
-NAMESPACE = "namespace"
+NAMESPACE, OWNER = "namespace", "controller, or namespace of an orphan"
+
+
+def _by_owner(pod: Object) -> Iterable[str]:
+    return by_controller_uid(pod) or by_namespace(pod)
 
 
 class ReplicaSetController:
@@ -28,9 +33,9 @@ class ReplicaSetController:
         self._clock, self._features = context.clock, context.features
         self._expectations = expectations.Expectations()
         self._sets = context.informer(self.resource, {NAMESPACE: by_namespace})
-        self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
+        self._pods = context.informer(resources.PODS, {OWNER: _by_owner})
         self._controller = context.controller(self.name, self.reconcile, (self._sets, self._pods), self._workers(context.options))
-        self._sets.add_handler(Handler(self._controller.enqueue, lambda _, new: self._controller.enqueue(new), self._set_deleted))
+        self._sets.add_handler(Handler(self._controller.enqueue, self._set_updated, self._set_deleted))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
 
     def _workers(self, options: Any) -> int:
@@ -43,6 +48,12 @@ class ReplicaSetController:
         await self._controller.run()
 
     # Events, translated to keys
+
+    def _set_updated(self, old: Object, new: Object) -> None:
+        if meta.generation(old) == meta.generation(new):
+            self._pods_changed(key_of(new))  # mostly the echo of our own status
+        else:
+            self._controller.enqueue(new)
 
     def _set_deleted(self, rs: Object) -> None:
         self._expectations.forget(key_of(rs))
@@ -64,7 +75,7 @@ class ReplicaSetController:
         key = self._owner_key(pod)
         if key is not None:
             self._expectations.creation_observed(key)
-            self._controller.enqueue_key(key)
+            self._pods_changed(key)
         elif meta.controller_of(pod) is None:
             self._enqueue_matching(pod)
 
@@ -74,7 +85,7 @@ class ReplicaSetController:
             self._pod_deleted(new)
         old_key, key = self._owner_key(old), self._owner_key(new)
         for changed in {k for k in (old_key, key) if k is not None}:
-            self._controller.enqueue_key(changed)
+            self._pods_changed(changed)
         if key is None and meta.controller_of(new) is None:
             self._enqueue_matching(new)
 
@@ -82,7 +93,11 @@ class ReplicaSetController:
         key = self._owner_key(pod)
         if key is not None:
             self._expectations.deletion_observed(key, key_of(pod))
-            self._controller.enqueue_key(key)
+            self._pods_changed(key)
+
+    def _pods_changed(self, key: str) -> None:
+        rs = self._sets.get(key) or {}
+        self._controller.enqueue_after(key, pod_control.settling_s(max(plan.replicas(rs), objects.status(rs).get("replicas", 0))))
 
     def _enqueue_matching(self, pod: Object) -> None:
         if not meta.labels(pod):
@@ -100,13 +115,13 @@ class ReplicaSetController:
             return DONE
         rs = {"apiVersion": self.resource.api_version, "kind": self.resource.kind, **rs}
         trusted = self._expectations.satisfied(key, self._clock.monotonic())
-        siblings = self._pods.store.by_index(NAMESPACE, meta.namespace(rs))
+        siblings = [*self._pods_of(rs), *self._pods.store.by_index(OWNER, meta.namespace(rs))]
         candidates = [p for p in siblings if pods.is_active(p)]
         active = await pod_control.claim(self._client, resources.PODS, self.resource, rs, self.selector(rs), candidates)
         failure: tuple[str, str] | None = None
         error: BaseException | None = None
         if trusted and not meta.is_being_deleted(rs):
-            decided = plan.plan_replicas(rs, active, self._related(rs, siblings), self._clock.wall())
+            decided = plan.plan_replicas(rs, active, self._related(rs) if len(active) > plan.replicas(rs) else (), self._clock.wall())
             failure, error = await self._carry_out(key, rs, decided)
         now = self._clock.wall()
         found = plan.new_status(rs, active, failure, now, self._terminating(rs, siblings))
@@ -123,17 +138,17 @@ class ReplicaSetController:
             return None
         return sum(1 for p in siblings if meta.is_being_deleted(p) and not pods.is_terminal(p) and meta.is_controlled_by(p, rs))
 
-    def _related(self, rs: Object, siblings: list[Object]) -> list[Object]:
+    def _pods_of(self, rs: Object) -> list[Object]:
+        namespace = meta.namespace(rs)
+        return [p for p in self._pods.store.by_index(OWNER, meta.uid(rs)) if meta.namespace(p) == namespace]
+
+    def _related(self, rs: Object) -> list[Object]:
         """The pods of all sets with the same owner."""
-        owner = meta.controller_of(rs)
-        if owner is None:
-            return [p for p in siblings if meta.is_controlled_by(p, rs)]
-        family = {
-            meta.uid(s)
-            for s in self._sets.store.by_index(NAMESPACE, meta.namespace(rs))
-            if (meta.controller_of(s) or {}).get("uid") == owner.get("uid")
-        }
-        return [p for p in siblings if pods.is_active(p) and (meta.controller_of(p) or {}).get("uid") in family]
+        owner = by_controller_uid(rs)
+        if not owner:
+            return self._pods_of(rs)
+        family = (s for s in self._sets.store.by_index(NAMESPACE, meta.namespace(rs)) if by_controller_uid(s) == owner)
+        return [p for s in family for p in self._pods_of(s) if pods.is_active(p)]
 
     async def _carry_out(self, key: str, rs: Object, decided: plan.Plan) -> tuple[tuple[str, str] | None, BaseException | None]:
         if decided.create:
