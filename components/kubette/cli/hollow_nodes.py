@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import datetime
 from dataclasses import dataclass
+from pathlib import Path
 from string import Template
 from typing import Any
 
@@ -70,7 +71,7 @@ def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progre
                 _systemctl(place, machine, ["daemon-reload"], ["enable", NAME], ["restart", NAME])
             else:
                 _systemctl(place, machine, ["disable", "--now", NAME])
-            missing = asyncio.run(_settle(place, wanted.plan))
+            missing = asyncio.run(settle(place.kubeconfig, wanted.plan))
         except (*rest.FAILURES, ConfigError) as error:
             raise PhaseError(NAME, f"cannot set up hollow nodes: {error}", []) from error
         if missing:
@@ -124,7 +125,7 @@ async def _prepare(place: layout.Layout) -> None:
                     raise
 
 
-async def _settle(place: layout.Layout, plan: hollow_nodes.Plan) -> set[str]:
+async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
     """Deletes the nodes of an earlier plan, and waits for those of this one; answers who did not come."""
     names = {node.name for node in plan.nodes}
     missing, progressed = set(names), asyncio.Event()
@@ -134,7 +135,7 @@ async def _settle(place: layout.Layout, plan: hollow_nodes.Plan) -> set[str]:
             missing.remove(meta.name(node))
             progressed.set()
 
-    async with cluster_api.connect(place.kubeconfig) as api, Scope() as scope:
+    async with cluster_api.connect(kubeconfig) as api, Scope() as scope:
         present, _ = await api.list_all(resources.NODES, label_selector=hollow_nodes.LABEL, metadata_only=True)
         for name in set(map(meta.name, present)) - names:
             await api.delete(resources.NODES, "", name)

@@ -1,0 +1,69 @@
+"""Our control plane and upstream's as plain processes on loopback, with the same flags; upstream's clients have their rate limits lifted."""
+
+import contextlib
+import statistics
+import subprocess
+import tempfile
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from benchmarks import table
+from benchmarks.apiserver import Row
+from harness import apiserver, judges
+
+UNLIMITED = ("--kube-api-qps=10000", "--kube-api-burst=10000")
+
+
+@dataclass(frozen=True, slots=True)
+class ControlPlane:
+    is_real: bool
+    server: apiserver.Server
+    stack: contextlib.ExitStack
+
+    def start(self, name: str, *flags: str) -> psutil.Process:
+        program = [*apiserver.real(name), *UNLIMITED] if self.is_real else apiserver.ours_of_its_release(name)
+        return self.start_client(name, [*program, "--leader-elect=false", "--bind-address=127.0.0.1", *flags])
+
+    def start_client(self, name: str, command: Sequence[str]) -> psutil.Process:
+        with (self.server.directory / f"{name}.log").open("w") as log:
+            process = subprocess.Popen([*command, f"--kubeconfig={self.server.kubeconfig}"], stdout=log, stderr=log)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        return psutil.Process(process.pid)
+
+
+@contextlib.contextmanager
+def running(is_real: bool, *flags: str) -> Iterator[ControlPlane]:
+    """etcd and the API server."""
+    program, etcd = (apiserver.real(), apiserver.real("etcd")) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
+    with contextlib.ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
+        server = stack.enter_context(apiserver.running(folder, flags, etcd_program=etcd, program=program))
+        stack.callback(server.process.kill)
+        yield ControlPlane(is_real, server, stack)
+
+
+def cpu_s(process: psutil.Process) -> float:
+    return sum(process.cpu_times()[:2])
+
+
+def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]]) -> bool:
+    """Prints the median of each row, ours beside upstream's; answers whether every bound holds."""
+    missing = judges.missing("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
+    print(f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n", flush=True)
+    seen: dict[Row, tuple[list[float], list[float]]] = defaultdict(lambda: ([], []))
+    for is_real in (False,) if missing else (False, True):
+        for row, value in figures_of(is_real):
+            seen[row][is_real].append(value)
+    lines = [("", "ours", "real", "ours ÷ real", "target")]
+    for row, sides in seen.items():
+        ours, real = (statistics.median(values) if values else None for values in sides)
+        lines.append(
+            (row.title, table.shown(ours, row.unit), table.shown(real, row.unit), f"{ours / real:.2f}" if real else "", row.verdict(ours, real))
+        )
+    table.show(lines)
+    return not any("MISSED" in line[-1] for line in lines)
