@@ -11,7 +11,7 @@ import pytest
 
 from harness import placeholder_init
 from kubette.cli import down
-from kubette.machines import cgroups, client, layout, namespaces, processes, spec
+from kubette.machines import cgroups, client, layout, namespaces, network, processes, spec
 from kubette.stdx import descriptors
 
 pytestmark = pytest.mark.slow
@@ -141,6 +141,11 @@ def test_a_killed_machine_is_off_with_all_in_it_and_its_files_survive(place: lay
         switch(place, "StopMachine", "node01")
     assert switch(place, "StartMachine", "node01")["state"] == "running"
     assert ssh(place, "node01", "cat /var/lib/kept; ls /tmp/gone 2>/dev/null || echo fresh") == (0, "kept\nfresh")
+
+
+def test_the_switch_does_not_borrow_its_hardware_address_from_a_machine_that_may_go(place: layout.Layout) -> None:
+    _, neighbours = ssh(place, "node01", f"bash -c 'echo > /dev/tcp/{spec.LOAD_BALANCER_ADDRESS}/{spec.API_PORT}'; cat /proc/net/arp")
+    assert network.BRIDGE_MAC_ADDRESS in neighbours
 
 
 def test_a_machine_reboots_and_powers_off_from_inside(place: layout.Layout) -> None:

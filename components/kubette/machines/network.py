@@ -12,6 +12,8 @@ from typing import Any
 from kubette.machines import spec
 
 BRIDGE = "switch0"
+# Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway until they ask for it anew.
+BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
 TABLE_LOCAL = 255  # RT_TABLE_LOCAL: what the kernel takes for its own
 
 # A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter loose).
@@ -51,7 +53,7 @@ def build_switch(cluster: spec.Cluster) -> None:
     write_sysctls(SWITCH_SYSCTLS)
     with open_netlink() as netlink:
         netlink.link("set", index=netlink.link_lookup(ifname="lo")[0], state="up")
-        netlink.link("add", ifname=BRIDGE, kind="bridge")
+        netlink.link("add", ifname=BRIDGE, kind="bridge", address=BRIDGE_MAC_ADDRESS)
         bridge = netlink.link_lookup(ifname=BRIDGE)[0]
         for address, length in ((spec.SWITCH_ADDRESS, cluster.network.prefixlen), (spec.LOAD_BALANCER_ADDRESS, 32)):
             netlink.addr("add", index=bridge, address=address, prefixlen=length)
