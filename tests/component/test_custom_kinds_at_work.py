@@ -174,6 +174,7 @@ def test_autoscalers_and_budgets_go_by_the_scale_of_a_custom_kind(api: Api) -> N
     api.wait(f"{budgets}/one", "status.expectedPods", 3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("library", ["official", "asynchronous", "kr8s"])
 def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None:
     api.define(f"{library}.example")
@@ -181,6 +182,7 @@ def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None
     assert json.loads(subprocess.check_output(command, env=api.environment, timeout=120)) == LIFE
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not (NODE_PACKAGES / "node_modules").exists(), reason="not on this machine: @kubernetes/client-node (that takes npm)")
 def test_an_informer_in_javascript_follows_a_custom_object(api: Api) -> None:
     api.define("node.example")

@@ -73,6 +73,23 @@ async def test_a_sidecar_gets_defaults_and_the_token_and_the_call_is_counted(api
     assert counted in (await api("GET", "/metrics")).body
 
 
+async def test_a_custom_object_is_shown_in_the_version_of_the_rule_and_pruned_afterwards(api: Api, other: ExtensionServer) -> None:
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"size": {"type": "integer"}}}}
+    versions = [{"name": name, "served": True, "storage": name == "v1", "schema": schema} for name in ("v1", "v2")]
+    spec = {"group": "a.example", "scope": "Cluster", "names": {"kind": "Node", "plural": "nodes"}, "versions": versions}
+    await given(api, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", named("nodes.a.example", spec=spec))
+    sizing = other.webhook("size", patching(add("/size", 1), add("/unknown", 1)), rule("nodes", group="a.example", version="v1"))
+    await given(api, MUTATING, named("a", webhooks=[sizing]))
+    async with asyncio.timeout(60):
+        while (await api("GET", "/apis/a.example/v2/nodes")).status != 200:
+            await api("GET", MUTATING)  # a read of etcd, during which the definition is established
+    made = await given(api, "/apis/a.example/v2/nodes", named("a", apiVersion="a.example/v2", kind="Node"))
+    assert made == {"apiVersion": "a.example/v2", "kind": "Node", "metadata": made["metadata"], "size": 1}
+    (asked,) = (one.body["request"] for one in other.asked)
+    assert (asked["requestKind"]["version"], asked["object"]["apiVersion"]) == ("v2", "a.example/v1")
+    assert "spec" not in asked["object"]  # it is no Node to the plugin that taints new ones
+
+
 async def test_a_service_without_endpoints_stops_all_but_the_repair(api: Api, other: ExtensionServer) -> None:
     address = (await given(api, f"{CORE}/services", named("a", spec={"ports": [{"port": 443}]})))["spec"]["clusterIP"]
     down = other.webhook("down", answering(), rule("*/*", group="*"), clientConfig={"service": {"namespace": "default", "name": "a"}})

@@ -102,7 +102,8 @@ class NamespaceAutoProvision(Plugin):
         self._lister, self._ensure = lister, ensure
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and bool(attrs.namespace) and not attrs.dry_run
+        is_content = bool(attrs.namespace) and (attrs.group, attrs.resource) != ("", "namespaces")
+        return attrs.operation is Operation.create and is_content and not attrs.dry_run
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         if await self._lister.get("", "namespaces", "", attrs.namespace) is None:

@@ -55,7 +55,8 @@ class Connections:
         self._pools: dict[ClientConfig, _Pool] = {}  # the one used last at the end
 
     def _pool(self, server: ClientConfig) -> _Pool:
-        pool = self._pools[server] = self._pools.pop(server, None) or _Pool(Transport(server, self._user_agent))
+        pool = self._pools.pop(server) if server in self._pools else _Pool(Transport(server, self._user_agent))
+        self._pools[server] = pool
         return pool
 
     def context(self, server: ClientConfig) -> ssl.SSLContext:

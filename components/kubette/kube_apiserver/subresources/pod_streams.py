@@ -49,7 +49,7 @@ async def _admit(call: Call) -> None:
         given["ports"] = [_port(port) for ports in query.getall("ports", []) for port in ports.split(",")]
     else:
         given |= {name: is_true(query.get(name)) for name in ("stdin", "stdout", "stderr", "tty")}
-        given |= {"container": query.get("container"), "command": subresource == "exec" and query.getall("command", [])}
+        given |= {"container": query.get("container"), "command": query.getall("command", None) if subresource == "exec" else None}
     await write.admit_body(call, Operation.connect, {name: value for name, value in given.items() if value})
 
 

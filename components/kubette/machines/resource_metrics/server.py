@@ -1,5 +1,7 @@
 """The routes. Who asks is learnt from the API server's front proxy or a token, and whether he may by a SubjectAccessReview."""
 
+import contextlib
+import ssl
 from typing import Any
 
 from aiohttp import web
@@ -7,9 +9,9 @@ from aiohttp import web
 from kubette.apimachinery import meta, status, timestamps
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
-from kubette.client.client_certificates import ClientCertificates
+from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCertificates
 from kubette.client.delegated_auth import DelegatedAuth, ResourceAttributes
-from kubette.client.rest import Client
+from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
 from kubette.component_base import http_server, self_signed
 from kubette.machines.resource_metrics import documents
@@ -44,6 +46,10 @@ class MetricsServer:
 
     async def _describe(self, request: web.Request) -> web.Response:
         """To anybody: it is the same in every cluster, and an API server that has lost its front proxy's flags keeps a whole discovery."""
+        if self._certificates.context.verify_mode == ssl.CERT_NONE:
+            # The watch may still be backing off from before there was an API server, and this answer makes the API available.
+            with contextlib.suppress(*FAILURES):
+                self._certificates.replace([await self._client.get(resources.CONFIGMAPS, NAMESPACE, CONFIG_MAP)])
         return web.json_response(self._documents[request.path])
 
     async def _handle(self, request: web.Request) -> web.Response:

@@ -81,8 +81,9 @@ class Aggregator:
                 await asyncio.sleep(PAUSE_S)
                 await changed.wait()
 
-        for activity in (repeat, *(partial(watch, *one) for one in resources)):
-            scope.start(guard(activity, _report), "aggregator")
+        scope.start(guard(repeat, _report), "aggregator")
+        for group, resource in resources:
+            scope.start(guard(partial(watch, group, resource), _report), f"aggregator {resource}")
 
     async def _reroute(self, scope: Scope) -> None:
         stored = [one for one in await self._core.lister.list(*API_SERVICES) if one["spec"].get("service")]

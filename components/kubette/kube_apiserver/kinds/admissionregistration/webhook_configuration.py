@@ -26,8 +26,10 @@ class WebhookConfigurationStrategy(Strategy):
 
     def default(self, obj: Object) -> None:
         for hook in obj.get("webhooks") or ():
-            for name, value in (self.webhook_defaults | {name: {} for name in _SELECTORS}).items():
+            for name, value in self.webhook_defaults.items():
                 hook.setdefault(name, value)
+            for name in _SELECTORS:
+                hook.setdefault(name, {})
             client_config.default(hook.setdefault("clientConfig", {}))
             for rule in hook.get("rules") or ():
                 rules.default(rule)
