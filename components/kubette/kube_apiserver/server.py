@@ -30,6 +30,7 @@ from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
 from kubette.kube_apiserver.storage import store
+from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.verbs import create, delete, deletecollection, get, patch, update, watch
 from kubette.kube_apiserver.verbs import list as list_verb
 
@@ -189,7 +190,12 @@ class Server:
         if not decision.allowed:
             raise authentication.forbidden(attrs, decision.reason)
         if self._custom is not None and self._may_be_behind(info, self._custom):
-            await self._custom.catch_up()
+            try:
+                await self._custom.catch_up()
+            except Unreadable:
+                # Definitions whose key is lost must not take discovery, and so kubectl, from those who come to repair it.
+                if info.is_resource:
+                    raise
         if not info.is_resource:
             return await self._others.answer(request, info, user)
         resource = core.resources.find(info.group, info.version, info.resource)
