@@ -99,7 +99,7 @@ def test_upstreams_kubelet_and_kube_proxy_join_and_serve(cluster: Cluster, kubec
     }
     patch = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}, "template": {"spec": pod}}}
     system("patch", "daemonset/kube-proxy", "--patch", json.dumps(patch))
-    cluster.on("node02", "kubeadm", "reset", "--force")
+    cluster.typed("node02", "kubeadm reset --force && rm /etc/cni/net.d/*")  # it will get another pod network
     kubectl("delete", "node", "node02")
     system("delete", "pods", "--field-selector=spec.nodeName=node02", "--force")
     cluster("machine", "reboot", "node02")  # without the rules of our kube-proxy

@@ -19,6 +19,8 @@ from kubette.machines import namespaces
         (["up", "extra"], 'error: unknown command "extra" for "kubette up"'),
         (["up", "--workers", "x"], 'invalid argument "x" for "--workers" flag'),
         (["up", "--name", "No_Way"], 'invalid name "No_Way"'),
+        (["up", "--runtime", "docker"], 'invalid argument "docker" for "--runtime" flag: must be one of embedded, containerd'),
+        (["up", "--host-ports", "80,http"], 'for "--host-ports" flag: ports are numbers between 1 and 65535'),
         (["up", "--style", "magic"], 'invalid argument "magic" for "--style" flag: must be one of kubeadm, systemd'),
         (["machine", "explode", "node01"], 'unknown command "explode" for "kubette machine"'),
         (["machine", "kill", "node01", "--timeout", "3s"], "--timeout has no meaning for kill"),
