@@ -22,8 +22,8 @@ from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
 from kubette.kubeadm import documents, patches
 from kubette.kubeadm.cli import command_line
-from kubette.kubelet import config as kubelet_config
-from kubette.kubelet.pod_sources import FileSource
+from kubette.kubelet.configuration import config as kubelet_config
+from kubette.kubelet.sources.pod_sources import FileSource
 from kubette.machines.packages.database import Database
 from kubette.stdx.clock import SYSTEM_CLOCK
 

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Sequence
 
 from kubette.component_base import run, version
-from kubette.kubelet import config
+from kubette.kubelet.configuration import config
 
 
 def main(argv: Sequence[str] | None = None) -> int:

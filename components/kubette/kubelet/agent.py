@@ -12,22 +12,25 @@ from typing import Any
 from kubette.apimachinery import timestamps
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kubelet import container_config, container_statuses, pod_actions, pod_spec, pod_status, resize
-from kubette.kubelet.container_inputs import ContainerInputs
-from kubette.kubelet.cri_client import CriClient, CriError
+from kubette.kubelet.containers import container_config
+from kubette.kubelet.containers.container_inputs import ContainerInputs
+from kubette.kubelet.containers.object_cache import ObjectCache
+from kubette.kubelet.containers.pod_groups import PodGroups
+from kubette.kubelet.containers.pod_runner import PodRunner
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
+from kubette.kubelet.decisions import pod_actions, resize
 from kubette.kubelet.measures import Measures
-from kubette.kubelet.node_state import NodeState
-from kubette.kubelet.object_cache import ObjectCache
-from kubette.kubelet.pod_groups import PodGroups
-from kubette.kubelet.pod_manager import PodManager
-from kubette.kubelet.pod_runner import PodRunner
-from kubette.kubelet.pod_spec import Pod
-from kubette.kubelet.pod_workers import PodWorkers, SyncOutcome, Termination
-from kubette.kubelet.prober import Prober
-from kubette.kubelet.recorder import NORMAL, WARNING, EventRecorder
-from kubette.kubelet.runtime_state import ContainerState, PodRuntime
-from kubette.kubelet.start_error import StartError
-from kubette.kubelet.status_manager import StatusManager
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_manager import PodManager
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
+from kubette.kubelet.pods.start_error import StartError
+from kubette.kubelet.probes.prober import Prober
+from kubette.kubelet.status import container_statuses, pod_status
+from kubette.kubelet.status.status_manager import StatusManager
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock

@@ -13,34 +13,34 @@ from kubette.client.rest import Client
 from kubette.component_base import logs, process_metrics, version
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kubelet import config
 from kubette.kubelet.agent import Agent
-from kubette.kubelet.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
-from kubette.kubelet.certificates import ClientCertificates
-from kubette.kubelet.container_config import NodeFacts
-from kubette.kubelet.container_inputs import ContainerInputs
-from kubette.kubelet.cri_client import CriClient, CriError
-from kubette.kubelet.eviction_manager import EvictionManager
-from kubette.kubelet.garbage_collection import GarbageCollector
-from kubette.kubelet.images import ImageManager
-from kubette.kubelet.log_rotation import LogRotation
+from kubette.kubelet.configuration import config
+from kubette.kubelet.containers.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
+from kubette.kubelet.containers.container_config import NodeFacts
+from kubette.kubelet.containers.container_inputs import ContainerInputs
+from kubette.kubelet.containers.images import ImageManager
+from kubette.kubelet.containers.object_cache import ObjectCache
+from kubette.kubelet.containers.pod_groups import PodGroups
+from kubette.kubelet.containers.pod_runner import PodRunner
+from kubette.kubelet.containers.runtime_classes import RuntimeClasses
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.measures import Measures
-from kubette.kubelet.mirror_pods import MirrorPods
-from kubette.kubelet.node_agent import NodeAgent
-from kubette.kubelet.node_shutdown import NodeShutdown
-from kubette.kubelet.node_state import NodeState
-from kubette.kubelet.object_cache import ObjectCache
-from kubette.kubelet.pleg import Pleg
-from kubette.kubelet.pod_groups import PodGroups
-from kubette.kubelet.pod_manager import PodManager
-from kubette.kubelet.pod_runner import PodRunner
-from kubette.kubelet.pod_sources import ApiSource, FileSource
-from kubette.kubelet.pod_workers import PodWorkers
-from kubette.kubelet.prober import Prober
-from kubette.kubelet.recorder import EventRecorder
-from kubette.kubelet.runtime_classes import RuntimeClasses
-from kubette.kubelet.status_manager import StatusManager
-from kubette.kubelet.url_source import UrlSource
+from kubette.kubelet.node.node_agent import NodeAgent
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods.pod_manager import PodManager
+from kubette.kubelet.pods.pod_workers import PodWorkers
+from kubette.kubelet.pods.recorder import EventRecorder
+from kubette.kubelet.probes.prober import Prober
+from kubette.kubelet.serving.certificates import ClientCertificates
+from kubette.kubelet.sources.mirror_pods import MirrorPods
+from kubette.kubelet.sources.pod_sources import ApiSource, FileSource
+from kubette.kubelet.sources.url_source import UrlSource
+from kubette.kubelet.status.status_manager import StatusManager
+from kubette.kubelet.upkeep.eviction_manager import EvictionManager
+from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
+from kubette.kubelet.upkeep.log_rotation import LogRotation
+from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
@@ -198,7 +198,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         ):
             scope.start(work, name=name)
         scope.start(_api_pods(api, node, agent, mirrors), name="pods informer")
-    from kubette.kubelet import server
+    from kubette.kubelet.serving import server
 
     await server.start(stack, settings, client, cri, agent, pods, node, metrics, pleg)
     log.info("Started kubelet")

@@ -8,7 +8,7 @@ from kubette.kube_apiserver.audit import policy
 from kubette.kube_apiserver.audit.policy import Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kubeadm import documents
-from kubette.kubelet import eviction
+from kubette.kubelet.decisions import eviction
 from kubette.machines import spec
 
 POLICY, UNKNOWN = policy.load(yaml.safe_load(kubeadm_config.audit_policy()))

@@ -17,7 +17,7 @@ from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_controller_manager import config as kcm_config
 from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
-from kubette.kubelet import config as kubelet_config
+from kubette.kubelet.configuration import config as kubelet_config
 from kubette.machines import spec
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)

@@ -9,7 +9,7 @@ from kubette.kubeadm import kubelet_config
 from kubette.kubeadm.config import Cluster, Local
 from kubette.kubeadm.phases import preflight
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.kubelet import config as kubelet
+from kubette.kubelet.configuration import config as kubelet
 from kubette.stdx import go_yaml
 
 

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from kubette.kubelet import pod_spec
-from kubette.kubelet.runtime_state import Container, ContainerState, PodRuntime, Sandbox
+from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime, Sandbox
+from kubette.kubelet.pods import pod_spec
 
 RUNNING, EXITED, CREATED, UNKNOWN = ContainerState.RUNNING, ContainerState.EXITED, ContainerState.CREATED, ContainerState.UNKNOWN
 

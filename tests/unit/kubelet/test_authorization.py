@@ -1,6 +1,6 @@
 """Who asks the kubelet, and for which right."""
 
-from kubette.kubelet.authorization import subresources, user_of_certificate
+from kubette.kubelet.serving.authorization import subresources, user_of_certificate
 
 
 def test_paths_map_to_subresources_by_release() -> None:

@@ -3,8 +3,8 @@
 import pytest
 
 from kubette.component_base.flags import format_duration
-from kubette.kubelet.backoff import KeyedBackoff, restart_delay_s
-from kubette.kubelet.runtime_state import Container, ContainerState
+from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
+from kubette.kubelet.cri.runtime_state import Container, ContainerState
 
 
 def test_back_off_doubles_to_five_minutes_and_forgets_after_ten() -> None:

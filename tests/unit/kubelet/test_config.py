@@ -8,7 +8,8 @@ import pytest
 
 from kubette.component_base.flags import FlagError
 from kubette.component_base.run import StartupError
-from kubette.kubelet import config, config_fields, eviction
+from kubette.kubelet.configuration import config, config_fields
+from kubette.kubelet.decisions import eviction
 
 HEADER = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
 

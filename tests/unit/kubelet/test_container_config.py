@@ -1,6 +1,6 @@
 """What a security context becomes for the runtime."""
 
-from kubette.kubelet import container_config
+from kubette.kubelet.containers import container_config
 
 from .builders import container, pod
 

@@ -1,6 +1,6 @@
 """The lines of a container's log."""
 
-from kubette.kubelet import cri_logs
+from kubette.kubelet.cri import cri_logs
 
 
 def test_log_lines_and_tails() -> None:

@@ -4,7 +4,8 @@ import base64
 
 import pytest
 
-from kubette.kubelet import env_files, environment
+from kubette.kubelet.containers import env_files
+from kubette.kubelet.decisions import environment
 
 from .builders import container, pod
 

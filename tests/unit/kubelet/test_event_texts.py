@@ -1,6 +1,6 @@
 """What events say, release by release."""
 
-from kubette.kubelet import event_texts
+from kubette.kubelet.containers import event_texts
 
 
 def test_event_texts_are_those_of_the_release() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.kubelet import eviction, local_storage
+from kubette.kubelet.decisions import eviction, local_storage
 
 from .builders import container, pod
 

@@ -3,8 +3,8 @@
 from typing import Any
 
 from kubette.cri import api_pb2
-from kubette.kubelet import config
-from kubette.kubelet.garbage_collection import GarbageCollector
+from kubette.kubelet.configuration import config
+from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 
 
 class Runtime:

@@ -10,8 +10,8 @@ import pytest
 from kubette.api import hollow_nodes
 from kubette.apimachinery import meta, timestamps
 from kubette.component_base.config_shape import ShapeError
-from kubette.kubelet.container_statuses import Inputs
 from kubette.kubelet.hollow.book import Book
+from kubette.kubelet.status.container_statuses import Inputs
 from kubette.machines import spec
 
 BORN = 1_800_000_000

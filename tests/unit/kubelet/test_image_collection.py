@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from kubette.cri import api_pb2
-from kubette.kubelet.config import Config
-from kubette.kubelet.garbage_collection import GarbageCollector
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 

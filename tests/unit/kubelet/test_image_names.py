@@ -1,6 +1,6 @@
 """What the name of an image stands for."""
 
-from kubette.kubelet import images
+from kubette.kubelet.containers import images
 
 
 def test_image_names() -> None:

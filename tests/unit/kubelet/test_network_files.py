@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.kubelet import network_files
+from kubette.kubelet.containers import network_files
 
 from .builders import pod
 

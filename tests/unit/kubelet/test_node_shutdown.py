@@ -1,6 +1,6 @@
 """Before a machine goes down its pods end, the least important ones first."""
 
-from kubette.kubelet.node_shutdown import in_turn
+from kubette.kubelet.upkeep.node_shutdown import in_turn
 
 from .builders import pod
 

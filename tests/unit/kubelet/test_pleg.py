@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from kubette.cri import api_pb2
-from kubette.kubelet import pleg
-from kubette.kubelet.cri_client import CriError
+from kubette.kubelet.cri import pleg
+from kubette.kubelet.cri.cri_client import CriError
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 

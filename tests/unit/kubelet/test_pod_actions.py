@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from kubette.kubelet.pod_actions import PodActions, ProbeResults, compute_pod_actions
-from kubette.kubelet.probe_state import Result
-from kubette.kubelet.runtime_state import PodRuntime
+from kubette.kubelet.cri.runtime_state import PodRuntime
+from kubette.kubelet.decisions.pod_actions import PodActions, ProbeResults, compute_pod_actions
+from kubette.kubelet.decisions.probe_state import Result
 
 from .builders import CREATED, EXITED, NOTHING, UNKNOWN, container, pod, ran, runtime, sidecar
 

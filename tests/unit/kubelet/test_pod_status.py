@@ -3,9 +3,9 @@
 import dataclasses
 from typing import Any
 
-from kubette.kubelet.container_statuses import Inputs
-from kubette.kubelet.pod_status import Status, compute_status
-from kubette.kubelet.runtime_state import PodRuntime
+from kubette.kubelet.cri.runtime_state import PodRuntime
+from kubette.kubelet.status.container_statuses import Inputs
+from kubette.kubelet.status.pod_status import Status, compute_status
 
 from .builders import EXITED, NOTHING, container, pod, ran, runtime, sidecar
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kubette.kubelet.pod_workers import Phase, PodWorkers, SyncOutcome, Termination
+from kubette.kubelet.pods.pod_workers import Phase, PodWorkers, SyncOutcome, Termination
 from kubette.stdx.tasks import Scope
 
 from .builders import pod

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.kubelet.probe_state import Kind, ProbeState, Result
+from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 
 
 def test_readiness_begins_unready_and_needs_its_threshold_to_change() -> None:

@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
-from kubette.kubelet import resize
-from kubette.kubelet.container_statuses import Inputs
-from kubette.kubelet.pod_actions import PodActions
-from kubette.kubelet.pod_status import compute_status
-from kubette.kubelet.status_patch import status_patch
+from kubette.kubelet.decisions import resize
+from kubette.kubelet.decisions.pod_actions import PodActions
+from kubette.kubelet.status.container_statuses import Inputs
+from kubette.kubelet.status.pod_status import compute_status
+from kubette.kubelet.status.status_patch import status_patch
 
 from .builders import container, pod, ran, runtime
 

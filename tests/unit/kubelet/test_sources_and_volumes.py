@@ -8,10 +8,14 @@ from typing import Any
 
 import pytest
 
-from kubette.kubelet import admission, log_reader, log_rotation, pod_spec, static_pods
-from kubette.kubelet.container_inputs import sub_path_of
-from kubette.kubelet.pod_sources import FileSource
-from kubette.kubelet.start_error import StartError
+from kubette.kubelet.containers.container_inputs import sub_path_of
+from kubette.kubelet.decisions import admission
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.start_error import StartError
+from kubette.kubelet.serving import log_reader
+from kubette.kubelet.sources import static_pods
+from kubette.kubelet.sources.pod_sources import FileSource
+from kubette.kubelet.upkeep import log_rotation
 from kubette.kubelet.volumes import atomic_writer, host_path, payloads
 from kubette.kubelet.volumes.file import File
 

@@ -1,6 +1,6 @@
 """What the kubelet tells the API server of a pod's status."""
 
-from kubette.kubelet import status_patch
+from kubette.kubelet.status import status_patch
 
 
 def test_the_patch_holds_what_differs_and_nothing_else() -> None:

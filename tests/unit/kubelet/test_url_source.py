@@ -7,8 +7,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from kubette.kubelet import pod_spec, static_pods
-from kubette.kubelet.url_source import UrlSource
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.sources import static_pods
+from kubette.kubelet.sources.url_source import UrlSource
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: NAME}\nspec: {containers: [{name: c, image: nginx}]}\n"

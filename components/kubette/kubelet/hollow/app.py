@@ -12,7 +12,7 @@ from kubette.component_base import config_file, version
 from kubette.component_base.config_shape import ShapeError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
-from kubette.kubelet.config import Config
+from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow import server
 from kubette.kubelet.hollow.nodes import Nodes
 from kubette.kubelet.hollow.pods import Pods

@@ -6,12 +6,15 @@ import math
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import meta, timestamps
-from kubette.kubelet import event_texts, pod_actions, pod_spec, pod_status
-from kubette.kubelet.backoff import KeyedBackoff, restart_delay_s
-from kubette.kubelet.container_statuses import Group, Inputs
-from kubette.kubelet.pod_spec import Pod
-from kubette.kubelet.probe_state import Kind, ProbeState, Result
-from kubette.kubelet.runtime_state import Container, ContainerState, PodRuntime, Sandbox
+from kubette.kubelet.containers import event_texts
+from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
+from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime, Sandbox
+from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.status import pod_status
+from kubette.kubelet.status.container_statuses import Group, Inputs
 
 Object = dict[str, Any]
 

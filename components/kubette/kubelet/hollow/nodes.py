@@ -13,10 +13,10 @@ from kubette.client.events import Recorder
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import version
-from kubette.kubelet import machine, node_status
-from kubette.kubelet.config import Config
-from kubette.kubelet.node_reporter import NodeReporter
-from kubette.kubelet.recorder import WARNING, EventRecorder
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.node import machine, node_status
+from kubette.kubelet.node.node_reporter import NodeReporter
+from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 

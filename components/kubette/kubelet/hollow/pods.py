@@ -13,14 +13,16 @@ from kubette.client.controller import Controller, Result
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client, PatchType
 from kubette.client.store import by_node
-from kubette.kubelet import admission, pod_spec, status_patch
 from kubette.kubelet.agent import meaningful_change
-from kubette.kubelet.config import Config
-from kubette.kubelet.container_statuses import Inputs
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.decisions import admission
 from kubette.kubelet.hollow.book import Book
 from kubette.kubelet.hollow.nodes import RETRIES, HollowNode, Nodes
-from kubette.kubelet.pod_spec import Pod
-from kubette.kubelet.recorder import WARNING
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.pods.recorder import WARNING
+from kubette.kubelet.status import status_patch
+from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx.clock import Clock
 
 Object = dict[str, Any]

@@ -9,11 +9,11 @@ from aiohttp.typedefs import Handler
 from kubette.apimachinery import timestamps
 from kubette.client.rest import Client
 from kubette.component_base import http_server, tls
-from kubette.kubelet import log_reader
-from kubette.kubelet.authorization import Gatekeeper
-from kubette.kubelet.config import Config
+from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow.pods import Pods
-from kubette.kubelet.server import LogError, log_container, log_options
+from kubette.kubelet.serving import log_reader
+from kubette.kubelet.serving.authorization import Gatekeeper
+from kubette.kubelet.serving.server import LogError, log_container, log_options
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 

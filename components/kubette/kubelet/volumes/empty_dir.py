@@ -3,7 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery import quantity
-from kubette.kubelet import pod_spec
+from kubette.kubelet.pods import pod_spec
 
 Object = dict[str, Any]
 

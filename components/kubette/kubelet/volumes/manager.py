@@ -15,9 +15,9 @@ from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import quantity
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
-from kubette.kubelet import pod_spec
-from kubette.kubelet.node_state import NodeState
-from kubette.kubelet.start_error import StartError
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, ownership, payloads, persistent, stats, usage
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures

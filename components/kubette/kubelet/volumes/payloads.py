@@ -4,7 +4,8 @@ import base64
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.kubelet import environment, pod_spec
+from kubette.kubelet.decisions import environment
+from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.file import File
 
 Object = dict[str, Any]

@@ -6,7 +6,7 @@ from typing import Any
 
 from kubette.api import node_selectors
 from kubette.apimachinery import meta
-from kubette.kubelet import pod_spec
+from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.payloads import VolumeError
 
 Object = dict[str, Any]

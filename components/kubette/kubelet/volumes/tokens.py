@@ -11,7 +11,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.kubelet import pod_spec
+from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.stdx.clock import Clock
 

@@ -1,0 +1,476 @@
+"""Flags and KubeletConfiguration (v1beta1), checked once.
+
+The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag that stands for a field of the file
+sets that field. Every valid configuration is accepted: what it asks for that does not exist here is named in the log, once (`config_fields`).
+"""
+
+import os
+import socket
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
+from kubette.apimachinery import quantity
+from kubette.component_base import config_file, feature_gates, flags, logs, version
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.run import StartupError
+from kubette.kubelet.configuration import config_fields, config_validation
+from kubette.kubelet.configuration.idle_gates import IDLE_GATES
+from kubette.kubelet.decisions import eviction
+from kubette.stdx import mappings
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+CONFIG_API_VERSION = "kubelet.config.k8s.io/v1beta1"
+DEFAULT_RUNTIME_ENDPOINT = "unix:///run/containerd/containerd.sock"
+# The sandbox image is the runtime's business; the flag went away in this release.
+POD_INFRA_IMAGE_UNTIL = (1, 35)
+RESERVABLE = ("cpu", "memory", "ephemeral-storage", "pid")
+
+
+@dataclass(slots=True)
+class Config:
+    """Everything that was said on the command line and in the file."""
+
+    hostname: str
+    node_name: str
+    kubeconfig: str = ""
+    bootstrap_kubeconfig: str = ""
+    root_dir: str = "/var/lib/kubelet"
+    cert_dir: str = "/var/lib/kubelet/pki"
+    node_ips: tuple[str, ...] = ()
+    node_labels: dict[str, str] = field(default_factory=dict)
+    taints: list[Object] = field(default_factory=list)
+    register_node: bool = True
+    runtime_endpoint: str = DEFAULT_RUNTIME_ENDPOINT
+    sandbox_image: str = ""  # never collected, whatever the runtime says of it
+    static_pod_path: str = ""
+    pod_logs_dir: str = "/var/log/pods"
+    sync_frequency_s: float = 60.0
+    file_check_frequency_s: float = 20.0
+    static_pod_url: str = ""
+    static_pod_url_header: dict[str, list[str]] = field(default_factory=dict)
+    http_check_frequency_s: float = 20.0
+    enable_server: bool = True
+    address: str = "0.0.0.0"
+    port: int = 10250
+    read_only_port: int = 0
+    tls_cert_file: str = ""
+    tls_min_version: str = ""
+    tls_cipher_suites: tuple[str, ...] = ()
+    tls_key_file: str = ""
+    rotate_certificates: bool = False
+    server_tls_bootstrap: bool = False
+    client_ca_file: str = ""
+    webhook_authentication: bool = True
+    webhook_authentication_ttl_s: float = 120.0
+    anonymous: bool = False
+    authorization_mode: str = "Webhook"
+    authorized_ttl_s: float = 300.0
+    unauthorized_ttl_s: float = 30.0
+    healthz_port: int = 10248
+    healthz_address: str = "127.0.0.1"
+    cluster_domain: str = "cluster.local"
+    cluster_dns: tuple[str, ...] = ()
+    streaming_idle_timeout_s: float = 4 * 3600.0
+    status_update_s: float = 10.0
+    status_report_s: float = 300.0
+    lease_duration_s: int = 40
+    image_minimum_age_s: float = 120.0
+    image_maximum_age_s: float = 0.0
+    image_high_percent: int = 85
+    image_low_percent: int = 80
+    cgroup_driver: str = "cgroupfs"
+    cgroup_root: str = ""
+    cgroups_per_qos: bool = True
+    pod_pids_limit: int = -1
+    runtime_timeout_s: float = 120.0
+    max_pods: int = 110
+    pod_cidr: str = ""
+    resolv_conf: str = "/etc/resolv.conf"
+    pulls_max: int = 1
+    pulls_per_s: int = 5
+    pulls_burst: int = 10
+    evictions: tuple[eviction.Threshold, ...] = ()
+    eviction_grace_s_max: int = 0
+    limits_local_storage: bool = True
+    pressure_transition_s: float = 300.0
+    log_bytes_max: int = 10 << 20  # less than nothing: logs are not rotated
+    log_files_max: int = 5
+    log_check_s: float = 10.0
+    system_reserved: dict[str, str] = field(default_factory=dict)
+    kube_reserved: dict[str, str] = field(default_factory=dict)
+    pods_per_core: int = 0
+    node_images_max: int = 50
+    provider_id: str = ""
+    cpu_quota_period_s: float = 0.1  # 0: no quota
+    crash_loop_s_max: float | None = None
+    unsafe_sysctls: tuple[str, ...] = ()
+    shutdown_periods: tuple[tuple[int, int], ...] = ()  # (lowest priority, seconds), highest first
+    debugging_handlers: bool = True
+    verbosity: int = 0
+    features: FeatureGates = field(default_factory=lambda: FeatureGates(version.git_version()))
+    raw: Object = field(default_factory=dict)
+
+    @property
+    def eviction_hard(self) -> dict[str, str]:
+        """The room that the node keeps free: it is not for pods."""
+        return {one.signal: one.limit for one in self.evictions if one.grace_s is None}
+
+    def pods_max(self, processors: int) -> int:
+        """How many pods the node takes."""
+        return min(self.max_pods, processors * self.pods_per_core) if self.pods_per_core else self.max_pods
+
+
+def flag_set(release: tuple[int, int]) -> flags.FlagSet:
+    """The flags of the release."""
+    known = flags.FlagSet("kubelet", 'The kubelet is the primary "node agent" that runs on each node.')
+    known.string("config", "", "The Kubelet will load its initial configuration from this file.")
+    known.string(
+        "config-dir", "", "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the order of their names."
+    )
+    known.string("kubeconfig", "", "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode.")
+    known.string("bootstrap-kubeconfig", "", "Path to a kubeconfig file that will be used to get client certificate for kubelet.")
+    known.string("cert-dir", "/var/lib/kubelet/pki", "The directory where the TLS certs are located.")
+    known.string("root-dir", "/var/lib/kubelet", "Directory path for managing kubelet files (volume mounts, etc).")
+    known.string("hostname-override", "", "If non-empty, will use this string as identification instead of the actual hostname.")
+    known.string("node-ip", "", "IP address (or comma-separated dual-stack IP addresses) of the node.")
+    known.mapping("node-labels", None, "Labels to add when registering the node in the cluster. Labels must be key=value pairs separated by ','.")
+    known.int("v", 0, "number for the log level verbosity", shorthand="v")
+    for path, one in config_fields.flags_of(release[1]):
+        _add_field_flag(known, one.flag, one.kind, f"Sets {'.'.join(path)} of the configuration file.")
+        known.deprecate(one.flag, _SET_IN_FILE)
+    if release < POD_INFRA_IMAGE_UNTIL:
+        text = (
+            "Specified image will not be pruned by the image garbage collector. CRI implementations have their own configuration to set this image."
+        )
+        known.string("pod-infra-container-image", "registry.k8s.io/pause:3.10", text)
+        known.deprecate("pod-infra-container-image", "will be removed in 1.35. Image garbage collector will get sandbox image information from CRI.")
+    return known
+
+
+_SET_IN_FILE = (
+    "This parameter should be set via the config file specified by the Kubelet's --config flag. "
+    "See https://kubernetes.io/docs/tasks/administer-cluster/kubelet-config-file/ for more information."
+)
+
+
+def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> None:
+    """A flag in the form that fits its field."""
+    if name == "feature-gates":
+        feature_gates.add_flag(known, version.git_version())
+    elif name in ("eviction-hard", "eviction-soft"):
+        known.custom(name, {}, eviction.parse_pairs, text, kind="mapStringString")
+    elif name == "register-with-taints":
+        known.custom(name, [], _parse_taints, text, kind="string")
+    elif name == "manifest-url-header":
+        known.custom(name, {}, _parse_headers, text, kind="colonSeparatedMultimapStringString")
+    elif kind == config_fields.BOOL:
+        known.bool(name, False, text)
+    elif kind in (config_fields.INT32, config_fields.INT64):
+        known.int(name, 0, text)
+    elif kind == config_fields.DURATION:
+        known.duration(name, 0.0, text)
+    elif kind == config_fields.TEXTS:
+        known.strings(name, (), text)
+    elif kind == config_fields.MAP:
+        known.mapping(name, None, text)
+    else:
+        known.string(name, "", text)
+
+
+def _parse_headers(text: str) -> dict[str, list[str]]:
+    """`a:hello,b:again,b:beautiful`."""
+    headers: dict[str, list[str]] = {}
+    for pair in filter(None, text.split(",")):
+        name, colon, value = pair.partition(":")
+        if not colon:
+            raise ValueError("malformed pair, expect string:string")
+        headers.setdefault(name.strip(), []).append(value.strip())
+    return headers
+
+
+def _parse_taints(text: str) -> list[Object]:
+    taints = []
+    for part in filter(None, text.split(",")):
+        body, colon, effect = part.rpartition(":")
+        key, _, value = body.partition("=")
+        if not colon or effect not in ("NoSchedule", "PreferNoSchedule", "NoExecute") or not key:
+            raise ValueError(f"invalid taint spec: {part}")
+        taints.append({"key": key, **({"value": value} if value else {}), "effect": effect})
+    return taints
+
+
+def load(options: Any) -> Config:
+    """Flags over drop-in files over the file over defaults. Raises StartupError in upstream's words."""
+    hostname = (options.hostname_override or socket.gethostname()).strip().lower()
+    if not hostname:
+        raise StartupError("empty hostname is invalid")
+    document = _with_flags(_documents(options), options)
+    config = Config(hostname=hostname, node_name=hostname, raw=document)
+    gates = document.get("featureGates") or {}
+    idle_gates = [name for name in gates if name in IDLE_GATES and name not in feature_gates.reached(version.git_version())]
+    try:
+        config.features = FeatureGates(version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates})
+    except ValueError as error:
+        raise StartupError(f"failed to set feature gates from initial flags-based config: {error}") from None
+    if problems := config_validation.problems(document, config.features):
+        text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
+        raise StartupError(f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}")
+    try:
+        _apply(config, document)
+    except ValueError as error:
+        raise StartupError(f"failed to run Kubelet: {error}") from None
+    _apply_own_flags(config, options)
+    _validate(config)
+    idle = config_fields.without_effect(document) | {f"featureGates.{name}": "nothing here depends on it" for name in idle_gates}
+    if idle:
+        log.info("Some of the configuration has no effect on this node", fields="; ".join(f"{path}: {why}" for path, why in idle.items()))
+    return config
+
+
+def _documents(options: Any) -> Object:
+    """The file and its drop-ins, decoded and merged."""
+    document = _read(options.config, "kubelet config file") if options.config else {}
+    if options.config_dir:
+        for path in sorted(Path(options.config_dir).rglob("*.conf")):
+            document = mappings.merged(document, _read(str(path), "kubelet drop-in config file"))
+    return document
+
+
+def _read(path: str, what: str) -> Object:
+    failed = f"failed to load {what}, path: {path}, error: failed to load Kubelet config file {path}, error failed to"
+    try:
+        document = config_file.read_document(path)
+    except config_file.ConfigFileError as error:
+        text = f'read kubelet config file "{path}", error: {error}' if error.is_unreadable else f"decode: {error.cause}"
+        raise StartupError(f"{failed} {text}") from error
+    if not isinstance(document, dict) or not document.get("kind"):
+        raise StartupError(f"{failed} decode: Object 'Kind' is missing")
+    if document["kind"] != "KubeletConfiguration" or document.get("apiVersion") != CONFIG_API_VERSION:
+        raise StartupError(f'{failed} decode: no kind "{document["kind"]}" is registered for version "{document.get("apiVersion", "")}"')
+    try:
+        decoded, unknown = config_fields.decode(document, version.major_minor()[1])
+    except config_fields.WrongType as error:
+        raise StartupError(f"{failed} decode: {error}") from None
+    if unknown:
+        named = ", ".join(f'unknown field "{name}"' for name in unknown)
+        log.info("Using lenient decoding as strict decoding failed", err=f"strict decoding error: {named}")
+    return decoded
+
+
+def _with_flags(document: Object, options: Any) -> Object:
+    """The document with the fields whose flags were given."""
+    for path, one in config_fields.flags_of(version.major_minor()[1]):
+        if one.flag not in options.changed:
+            continue
+        value = getattr(options, one.flag.replace("-", "_"))
+        for name in reversed(path):
+            value = {name: flags.format_duration(value) if one.kind == config_fields.DURATION and name == path[-1] else value}
+        # Gates are added to those of the file, every other value takes the place of the file's.
+        inner = document if one.flag == "feature-gates" else _without(document, path)
+        document = mappings.merged(inner, value)
+    return document
+
+
+def _without(document: Object, path: tuple[str, ...]) -> Object:
+    name, *rest = path
+    if name not in document:
+        return document
+    if not rest:
+        return {key: value for key, value in document.items() if key != name}
+    return {**document, name: _without(document[name], tuple(rest))}
+
+
+def _apply(config: Config, document: Object) -> None:
+    """Take over a valid document. Raises ValueError for what upstream's kubelet finds only when it starts."""
+
+    def duration(value: Any, default: float) -> float:
+        return (flags.parse_duration(value) if value else 0.0) or default
+
+    authentication, authorization = document.get("authentication") or {}, document.get("authorization") or {}
+    webhook = authentication.get("webhook") or {}
+    config.client_ca_file = (authentication.get("x509") or {}).get("clientCAFile") or ""
+    config.anonymous = bool((authentication.get("anonymous") or {}).get("enabled", False))
+    config.webhook_authentication = bool(webhook.get("enabled", True))
+    config.webhook_authentication_ttl_s = duration(webhook.get("cacheTTL"), config.webhook_authentication_ttl_s)
+    config.authorization_mode = authorization.get("mode") or "Webhook"
+    config.authorized_ttl_s = duration((authorization.get("webhook") or {}).get("cacheAuthorizedTTL"), config.authorized_ttl_s)
+    config.unauthorized_ttl_s = duration((authorization.get("webhook") or {}).get("cacheUnauthorizedTTL"), config.unauthorized_ttl_s)
+    # Who sets how often the status is computed has meant how often it is reported, before there were two fields.
+    config.status_report_s = duration(document.get("nodeStatusUpdateFrequency"), config.status_report_s)
+    for attribute, name in _DURATIONS.items():
+        setattr(config, attribute, duration(document.get(name), getattr(config, attribute)))
+    for attribute, name in _PLAIN.items():
+        if document.get(name) not in (None, ""):
+            setattr(config, attribute, document[name])
+    for attribute, name in _NONZERO.items():
+        setattr(config, attribute, document.get(name) or getattr(config, attribute))
+    config.resolv_conf = document.get("resolvConf", config.resolv_conf)
+    config.cluster_dns = tuple(document.get("clusterDNS") or ())
+    config.static_pod_url_header = dict(document.get("staticPodURLHeader") or {})
+    config.tls_cipher_suites = tuple(document.get("tlsCipherSuites") or ())
+    config.unsafe_sysctls = tuple(document.get("allowedUnsafeSysctls") or ())
+    config.taints = list(document.get("registerWithTaints") or [])
+    parallel = document.get("maxParallelImagePulls")
+    one_by_one = document.get("serializeImagePulls", parallel is None or parallel < 2)
+    config.pulls_max = 1 if one_by_one else parallel or 0
+    config.cpu_quota_period_s = duration(document.get("cpuCFSQuotaPeriod"), 0.1) if document.get("cpuCFSQuota", True) else 0.0
+    longest = (document.get("crashLoopBackOff") or {}).get("maxContainerRestartPeriod")
+    config.crash_loop_s_max = flags.parse_duration(longest) if longest else None
+    config.evictions = _evictions(document)
+    if document.get("containerLogMaxSize"):
+        try:
+            config.log_bytes_max = quantity.parse(document["containerLogMaxSize"]).value
+        except ValueError as error:
+            raise ValueError(
+                f'failed to initialize container log manager: failed to parse container log max size "{document["containerLogMaxSize"]}": {error}'
+            ) from None
+    _apply_reservations(config, document)
+    config.shutdown_periods = _shutdown_periods(document)
+    config.verbosity = int((document.get("logging") or {}).get("verbosity") or 0)
+    if "/" in config.runtime_endpoint and "://" not in config.runtime_endpoint:
+        config.runtime_endpoint = f"unix://{config.runtime_endpoint}"
+
+
+_DURATIONS = {
+    "sync_frequency_s": "syncFrequency",
+    "file_check_frequency_s": "fileCheckFrequency",
+    "http_check_frequency_s": "httpCheckFrequency",
+    "streaming_idle_timeout_s": "streamingConnectionIdleTimeout",
+    "status_update_s": "nodeStatusUpdateFrequency",
+    "status_report_s": "nodeStatusReportFrequency",
+    "image_minimum_age_s": "imageMinimumGCAge",
+    "image_maximum_age_s": "imageMaximumGCAge",
+    "runtime_timeout_s": "runtimeRequestTimeout",
+    "pressure_transition_s": "evictionPressureTransitionPeriod",
+    "log_check_s": "containerLogMonitorInterval",
+}
+_PLAIN = {
+    "static_pod_path": "staticPodPath",
+    "static_pod_url": "staticPodURL",
+    "pod_logs_dir": "podLogsDir",
+    "enable_server": "enableServer",
+    "address": "address",
+    "read_only_port": "readOnlyPort",
+    "tls_cert_file": "tlsCertFile",
+    "tls_key_file": "tlsPrivateKeyFile",
+    "tls_min_version": "tlsMinVersion",
+    "rotate_certificates": "rotateCertificates",
+    "server_tls_bootstrap": "serverTLSBootstrap",
+    "healthz_port": "healthzPort",
+    "healthz_address": "healthzBindAddress",
+    "cluster_domain": "clusterDomain",
+    "image_high_percent": "imageGCHighThresholdPercent",
+    "image_low_percent": "imageGCLowThresholdPercent",
+    "cgroup_driver": "cgroupDriver",
+    "pod_pids_limit": "podPidsLimit",
+    "cgroup_root": "cgroupRoot",
+    "cgroups_per_qos": "cgroupsPerQOS",
+    "pod_cidr": "podCIDR",
+    "log_files_max": "containerLogMaxFiles",
+    "pulls_per_s": "registryPullQPS",
+    "eviction_grace_s_max": "evictionMaxPodGracePeriod",
+    "limits_local_storage": "localStorageCapacityIsolation",
+    "pods_per_core": "podsPerCore",
+    "node_images_max": "nodeStatusMaxImages",
+    "provider_id": "providerID",
+    "register_node": "registerNode",
+    "debugging_handlers": "enableDebuggingHandlers",
+    "runtime_endpoint": "containerRuntimeEndpoint",
+}
+# Fields whose 0 says nothing.
+_NONZERO = {"port": "port", "lease_duration_s": "nodeLeaseDurationSeconds", "max_pods": "maxPods", "pulls_burst": "registryBurst"}
+
+
+def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
+    """The thresholds. A table of hard ones takes the place of the defaults, unless they are to be merged."""
+    hard = document.get("evictionHard") or {}
+    if not hard or document.get("mergeDefaultEvictionSettings"):
+        hard = {**eviction.HARD_DEFAULTS, **hard}
+    tables = (document.get(name) or {} for name in ("evictionSoft", "evictionSoftGracePeriod", "evictionMinimumReclaim"))
+    return eviction.parse_thresholds(hard, *tables)
+
+
+def _apply_reservations(config: Config, document: Object) -> None:
+    """What the system and Kubernetes' own processes keep for themselves. Raises ValueError."""
+    for table in (document.get("kubeReserved") or {}, document.get("systemReserved") or {}):
+        for name, amount in table.items():
+            if name not in RESERVABLE:
+                raise ValueError(f'cannot reserve "{name}" resource')
+            try:
+                parsed = quantity.parse(amount)
+            except ValueError as error:
+                raise ValueError(f'failed to parse quantity "{amount}" for "{name}" resource: {error}') from None
+            if parsed < quantity.zero():
+                raise ValueError(f'resource quantity for "{name}" cannot be negative: {amount}')
+    config.kube_reserved, config.system_reserved = dict(document.get("kubeReserved") or {}), dict(document.get("systemReserved") or {})
+    if processors := document.get("reservedSystemCPUs"):
+        # A list of processors takes the place of both amounts.
+        config.kube_reserved.pop("cpu", None)
+        config.system_reserved["cpu"] = str(len(_processors(processors)))
+
+
+def _processors(text: str) -> set[int]:
+    """`0-3,7`. Raises ValueError."""
+    found: set[int] = set()
+    for part in text.split(","):
+        first, dash, last = part.strip().partition("-")
+        if not first.isdigit() or (dash and not last.isdigit()):
+            raise ValueError(f"unable to parse reservedSystemCPUs (--reserved-cpus) {text}")
+        found.update(range(int(first), int(last or first) + 1))
+    return found
+
+
+def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
+    """How long pods have when the machine shuts down, by priority: those of the highest go last."""
+    if by_priority := document.get("shutdownGracePeriodByPodPriority"):
+        return tuple(sorted(((int(one["priority"]), int(one["shutdownGracePeriodSeconds"])) for one in by_priority), reverse=True))
+    total, critical = (int(flags.parse_duration(document.get(f"shutdownGracePeriod{which}") or "0s")) for which in ("", "CriticalPods"))
+    return ((SYSTEM_CRITICAL_PRIORITY, critical), (0, total - critical)) if total else ()
+
+
+def _apply_own_flags(config: Config, options: Any) -> None:
+    """The flags that no file has."""
+    config.kubeconfig, config.bootstrap_kubeconfig = options.kubeconfig, options.bootstrap_kubeconfig
+    config.root_dir = options.root_dir.rstrip("/")
+    config.cert_dir = options.cert_dir if "cert-dir" in options.changed else f"{config.root_dir}/pki"
+    if "v" in options.changed:
+        config.verbosity = options.v
+    config.node_labels = dict(options.node_labels)
+    config.node_ips = tuple(ip.strip() for ip in options.node_ip.split(",") if ip.strip())
+    if "pod-infra-container-image" in options.changed:
+        config.sandbox_image = options.pod_infra_container_image
+
+
+_KUBELET_LABELS = {
+    "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type", "beta.kubernetes.io/os", "failure-domain.beta.kubernetes.io/region",
+    "failure-domain.beta.kubernetes.io/zone", "kubernetes.io/arch", "kubernetes.io/hostname", "kubernetes.io/os",
+    "node.kubernetes.io/instance-type", "topology.kubernetes.io/region", "topology.kubernetes.io/zone",
+}  # fmt: skip
+_KUBELET_LABEL_PREFIXES = ("kubelet.kubernetes.io", "node.kubernetes.io")
+
+
+def _validate(config: Config) -> None:
+    unknown = []
+    for label in config.node_labels:
+        domain = label.partition("/")[0] if "/" in label else ""
+        reserved = domain == "kubernetes.io" or domain.endswith((".kubernetes.io", ".k8s.io")) or domain == "k8s.io"
+        own = label in _KUBELET_LABELS or any(domain == p or domain.endswith(f".{p}") for p in _KUBELET_LABEL_PREFIXES)
+        if reserved and not own:
+            unknown.append(label)
+    if unknown:
+        raise StartupError(
+            f"unknown 'kubernetes.io' or 'k8s.io' labels specified with --node-labels: [{' '.join(sorted(unknown))}]\n--node-labels in the "
+            f"'kubernetes.io' namespace must begin with an allowed prefix ({', '.join(_KUBELET_LABEL_PREFIXES)}) "
+            f"or be in the specifically allowed set ({', '.join(sorted(_KUBELET_LABELS))})"
+        )
+    if config.authorization_mode not in ("AlwaysAllow", "Webhook"):
+        raise StartupError(f"unknown authorization mode {config.authorization_mode}")
+    if config.bootstrap_kubeconfig and not config.kubeconfig:
+        raise StartupError("--bootstrap-kubeconfig needs --kubeconfig: the obtained credentials are written there")
+    if config.client_ca_file and not os.path.exists(config.client_ca_file):
+        raise StartupError(f"unable to load client CA file {config.client_ca_file}: open {config.client_ca_file}: no such file or directory")

@@ -1,0 +1,74 @@
+"""Pure: back-off by key (client-go's flowcontrol.Backoff): 10 s, doubled at each failure up to 5 min, forgotten after twice the maximum."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from kubette.kubelet.cri.runtime_state import Container, ContainerState
+
+INITIAL_S = 10.0
+MAX_S = 300.0
+REDUCED = (1.0, 60.0)  # both, with the feature ReduceDefaultCrashLoopBackOffDecay
+
+
+@dataclass(slots=True)
+class _Entry:
+    delay_s: float
+    updated_at: float
+
+
+class KeyedBackoff:
+    """Delays by key. `event_at` is when the failure happened, `now` the present; both of one clock."""
+
+    def __init__(self, initial_s: float = INITIAL_S, max_s: float = MAX_S) -> None:
+        self._initial_s, self._max_s = initial_s, max_s
+        self._entries: dict[str, _Entry] = {}
+
+    def delay_s(self, key: str) -> float:
+        """The present delay of the key, 0 if it has none."""
+        entry = self._entries.get(key)
+        return entry.delay_s if entry else 0.0
+
+    def _is_over(self, entry: _Entry, now: float) -> bool:
+        """Nothing has failed for so long that it begins anew (upstream collects such entries)."""
+        return now - entry.updated_at > 2 * self._max_s
+
+    def next(self, key: str, now: float) -> None:
+        """Count a failure."""
+        entry = self._entries.get(key)
+        if entry is None or self._is_over(entry, now):
+            self._entries[key] = _Entry(self._initial_s, now)
+        else:
+            entry.delay_s = min(entry.delay_s * 2, self._max_s)
+            entry.updated_at = now
+
+    def remaining_s(self, key: str, event_at: float, now: float) -> float:
+        """How long to wait still, counted from the failure; 0 when one may go on."""
+        entry = self._entries.get(key)
+        if entry is None or self._is_over(entry, now):
+            return 0.0
+        return max(0.0, event_at + entry.delay_s - now)
+
+    def remaining_since_update_s(self, key: str, now: float) -> float:
+        """Likewise, counted from the last `next` (image pulls)."""
+        entry = self._entries.get(key)
+        return self.remaining_s(key, entry.updated_at, now) if entry else 0.0
+
+    def forget(self, prefix: str) -> None:
+        """Drop every key that begins so (the pod's uid)."""
+        for key in [k for k in self._entries if k.startswith(prefix)]:
+            del self._entries[key]
+
+
+def restart_delay_s(backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float) -> float:
+    """How long a container has to wait still; 0 when it may start, which is counted. `attempts` are as the sync found them, newest first.
+
+    What counts is the last end known then. A container that was killed a moment ago for a failed probe still runs in `attempts`: it waits for the end
+    before its own, so that one that fails its probes backs off like one that crashes.
+    """
+    ended = next((c for c in attempts if c.state is ContainerState.EXITED), None)
+    if ended is None:
+        return 0.0
+    remaining_s = backoff.remaining_s(key, ended.finished_at, now)
+    if remaining_s <= 0:
+        backoff.next(key, now)
+    return remaining_s

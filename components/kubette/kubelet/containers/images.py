@@ -1,0 +1,163 @@
+"""Makes sure that a container's image is on the machine (upstream's images package): policy, back-off, one pull at a time, events."""
+
+import asyncio
+import base64
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from kubette.component_base import logs
+from kubette.cri import api_pb2, services
+from kubette.kubelet.containers import event_texts
+from kubette.kubelet.containers.backoff import KeyedBackoff
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
+from kubette.kubelet.pods.start_error import StartError
+from kubette.oci import credentials, errors, reference
+from kubette.stdx.clock import Clock
+from kubette.stdx.token_bucket import TokenBucket
+
+log = logs.logger(__name__)
+PULLS_UNLIMITED = 64  # maxParallelImagePulls unset: still a limit
+
+
+@dataclass(frozen=True, slots=True)
+class ImageInfo:
+    """What the container's configuration needs of its image."""
+
+    ref: str
+    uid: int | None
+    user: str
+
+
+class ImageManager:
+    """`secret` answers a pull secret of a namespace, or None."""
+
+    def __init__(
+        self,
+        cri: CriClient,
+        recorder: EventRecorder,
+        clock: Clock,
+        release: tuple[int, int],
+        pulls_max: int,
+        limit: TokenBucket,
+        secret: Callable[[pod_spec.Pod, str], Awaitable[dict[str, Any] | None]],
+    ) -> None:
+        self._cri, self._recorder, self._clock, self._release, self._secret = cri, recorder, clock, release, secret
+        self._backoff = KeyedBackoff()
+        self._errors: dict[str, str] = {}
+        self._limit = limit
+        self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
+
+    async def ensure(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> ImageInfo:
+        """The image, pulled if its policy asks for it. Raises StartError."""
+        wanted, name = container["image"], container["name"]
+        try:
+            reference.parse(wanted)
+        except reference.InvalidReference as error:
+            text = f'Failed to apply default image tag "{wanted}": couldn\'t parse image name "{wanted}": {error}'
+            self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
+            raise StartError("InvalidImageName", text) from error
+        try:
+            image = await self._cri.image(with_tag(wanted))
+        except CriError as error:
+            text = f'Failed to inspect image "{wanted}": {error}'
+            self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
+            raise StartError("ImageInspectError", text) from error
+        policy = container.get("imagePullPolicy") or "IfNotPresent"
+        if image is not None and policy != "Always":
+            self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name)
+            return _info(image, image.id)
+        if policy == "Never":
+            text = event_texts.never_present(wanted)
+            self._recorder.pod(pod, WARNING, "ErrImageNeverPull", text, name)
+            raise StartError("ErrImageNeverPull", text)
+        ref = await self._pull(pod, container, sandbox)
+        image = await self._cri.image(ref) or await self._cri.image(with_tag(wanted))
+        return _info(image, ref) if image is not None else ImageInfo(ref, None, "")
+
+    async def _pull(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> str:
+        wanted, name = container["image"], container["name"]
+        key = f"{pod_spec.uid(pod)}_{wanted}"
+        remaining_s = self._backoff.remaining_since_update_s(key, self._clock.monotonic())
+        if remaining_s > 0:
+            text = event_texts.pull_back_off(self._release, wanted, self._errors.get(key, ""))
+            self._recorder.pod(pod, NORMAL, "BackOff", text, name)
+            raise StartError("ImagePullBackOff", text, remaining_s)
+        self._recorder.pod(pod, NORMAL, "Pulling", f'Pulling image "{wanted}"', name)
+        asked_at = self._clock.monotonic()
+        async with self._turn:
+            began_at = self._clock.monotonic()
+            try:
+                if not self._limit.accepts(began_at):
+                    raise CriError("ResourceExhausted", "pull QPS exceeded")
+                ref = await self._pull_with_secrets(pod, with_tag(wanted), sandbox)
+                image = await self._cri.image(ref)
+            except CriError as error:
+                now = self._clock.monotonic()
+                self._backoff.next(key, now)
+                self._errors[key] = str(error)
+                log.error("PullImage from image service failed", err=str(error), image=wanted)
+                self._recorder.pod(pod, WARNING, "Failed", event_texts.failed_to_pull(wanted, str(error)), name)
+                raise StartError("ErrImagePull", str(error)) from error
+        now = self._clock.monotonic()
+        self._backoff.forget(key)
+        self._errors.pop(key, None)
+        text = event_texts.pulled(self._release, wanted, now - began_at, now - asked_at, image.size if image else 0)
+        self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
+        return ref
+
+    async def _pull_with_secrets(self, pod: pod_spec.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
+        """Try every credential that fits the repository; the last error counts."""
+        fitting: list[api_pb2.AuthConfig | None] = []
+        for entry in pod["spec"].get("imagePullSecrets") or []:
+            secret = await self._secret(pod, entry["name"])
+            if secret is None:
+                names = f"[{entry['name']}]"
+                text = f"Unable to retrieve some image pull secrets ({entry['name']}); attempting to pull the image may not succeed."
+                self._recorder.pod(pod, WARNING, "FailedToRetrieveImagePullSecret", text)
+                log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=names)
+                continue
+            fitting.extend(credentials_of(secret, reference.parse(image).repository))
+        failure: CriError | None = None
+        for auth in fitting or [None]:
+            try:
+                return await self._cri.pull(image, auth, sandbox)
+            except CriError as error:
+                failure = error
+        assert failure is not None
+        raise failure
+
+    def forget(self, uid: str) -> None:
+        self._backoff.forget(f"{uid}_")
+        for key in [k for k in self._errors if k.startswith(f"{uid}_")]:
+            del self._errors[key]
+
+
+def _info(image: api_pb2.Image, ref: str) -> ImageInfo:
+    return ImageInfo(ref or image.id, image.uid.value if image.HasField("uid") else None, image.username)
+
+
+def with_tag(image: str) -> str:
+    """`nginx` is `nginx:latest`; a short name stays short."""
+    return image if "@" in image or ":" in image.rsplit("/", 1)[-1] else f"{image}:latest"
+
+
+def _with_origin(text: str, image: api_pb2.Image | None) -> str:
+    """Upstream's text, and behind it what kubette's runtime says of where the image is from."""
+    origin = "" if image is None else image.spec.annotations.get(services.PROVIDED_BY, "")
+    return f"{text.removesuffix('.')}. {origin[0].upper()}{origin[1:]}." if origin else text
+
+
+def credentials_of(secret: dict[str, Any], repository: str) -> list[api_pb2.AuthConfig]:
+    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most specific first."""
+    data = secret.get("data") or {}
+    try:
+        content = json.loads(base64.b64decode(data.get(".dockerconfigjson") or data.get(".dockercfg") or ""))
+        found = credentials.matching(content if ".dockerconfigjson" in data else {"auths": content}, repository)
+    except (ValueError, errors.ImageError) as error:
+        log.warning("Image pull secret was not understood", secret=secret["metadata"]["name"], err=error)
+        return []
+    return [api_pb2.AuthConfig(**asdict(one)) for one in found]

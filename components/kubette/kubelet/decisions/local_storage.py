@@ -1,0 +1,44 @@
+"""Pure: which pod uses more of the node's disk than it may (the eviction manager's localStorageEviction), in upstream's words."""
+
+from collections.abc import Mapping
+
+from kubette.apimachinery import quantity
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+
+STORAGE = "ephemeral-storage"
+
+
+def is_limited(pod: Pod) -> bool:
+    """Whether there is anything to compare: most pods have no limit, and measuring costs."""
+    return any(_size_limit(v) for v in pod["spec"].get("volumes") or []) or any(_limit(c) for c in pod_spec.all_containers(pod))
+
+
+def exceeded(pod: Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
+    """(the eviction signal, why the pod has to go), empty where it may stay. `volumes` and `containers` are bytes by name; a container's are its writable layer and its log."""
+    for volume in pod["spec"].get("volumes") or []:
+        limit = _size_limit(volume)
+        if limit and volumes.get(volume["name"], 0) > quantity.parse(limit).value:
+            return "emptydirfs.limit", f'Usage of EmptyDir volume "{volume["name"]}" exceeds the limit "{limit}". '
+    total = sum(quantity.parse(_limit(c) or "0").value for c in pod_spec.containers(pod))
+    on_disk = sum(volumes.get(v["name"], 0) for v in pod["spec"].get("volumes") or [] if (v.get("emptyDir") or {}).get("medium") != "Memory")
+    if total and sum(containers.values()) + on_disk > total:
+        return (
+            "ephemeralpodfs.limit",
+            f"Pod ephemeral local storage usage exceeds the total limit of containers {quantity.of(total, quantity.BINARY_SI)}. ",
+        )
+    for container in pod_spec.all_containers(pod):
+        limit = _limit(container)
+        if limit and containers.get(container["name"], 0) > quantity.parse(limit).value:
+            return "ephemeralcontainerfs.limit", f'Container {container["name"]} exceeded its local ephemeral storage limit "{limit}". '
+    return "", ""
+
+
+def _size_limit(volume: Mapping[str, object]) -> str:
+    source = volume.get("emptyDir")
+    limit = str(source.get("sizeLimit") or "") if isinstance(source, dict) else ""
+    return limit if limit and quantity.parse(limit).value > 0 else ""
+
+
+def _limit(container: pod_spec.Container) -> str:
+    return str(((container.get("resources") or {}).get("limits") or {}).get(STORAGE) or "")

@@ -1,0 +1,43 @@
+"""Pure: what follows from the QoS class of a pod: OOM score, CPU shares and quota (upstream's qos and cm helpers)."""
+
+from typing import Any
+
+from kubette.api.qos import BEST_EFFORT, GUARANTEED, qos_class
+from kubette.apimachinery import quantity
+from kubette.kubelet.pods import pod_spec
+
+SHARES_MIN, SHARES_MAX, SHARES_PER_CPU = 2, 262_144, 1024
+QUOTA_US_MIN = 1000
+
+
+def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity: int) -> int:
+    """How early the kernel kills the container when memory runs out."""
+    if pod_spec.is_critical(pod):
+        return -997
+    cls = qos_class(pod)
+    if cls == GUARANTEED:
+        return -997
+    if cls == BEST_EFFORT:
+        return 1000
+    request = _memory(container)
+    if pod["spec"].get("resources"):
+        # What the pod has beyond its containers' requests is shared by them.
+        containers = [
+            c for c in (*pod_spec.containers(pod), *pod_spec.init_containers(pod)) if c in pod_spec.containers(pod) or pod_spec.is_sidecar(c)
+        ]
+        request += max(0, _memory(pod["spec"]) - sum(map(_memory, containers))) // len(containers)
+    score = 1000 - (1000 * request) // max(memory_capacity, 1)
+    return max(3, min(999, score))
+
+
+def _memory(owner: dict[str, Any]) -> int:
+    return quantity.parse(((owner.get("resources") or {}).get("requests") or {}).get("memory", "0")).value
+
+
+def cpu_shares(milli_cpu: int) -> int:
+    return max(SHARES_MIN, min(SHARES_MAX, milli_cpu * SHARES_PER_CPU // 1000)) if milli_cpu else SHARES_MIN
+
+
+def cpu_quota_us(milli_cpu: int, period_us: int) -> int:
+    """Microseconds a period; 0 is no limit."""
+    return max(QUOTA_US_MIN, milli_cpu * period_us // 1000) if milli_cpu else 0

@@ -1,0 +1,1 @@
+"""The node itself: what the machine has, and its object and lease."""

@@ -1,0 +1,172 @@
+"""Keeps the node's object and its lease: registration, status, heartbeats, and the runtime's pod network (kubelet_node_status, nodelease).
+
+The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it differs or the last
+report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
+"""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from kubette.client.rest import FAILURES, Client
+from kubette.component_base import logs, version
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.decisions import eviction
+from kubette.kubelet.node import node_status
+from kubette.kubelet.node.node_reporter import NodeReporter
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
+RUNTIME_CHECK_NOT_READY_S = 0.5  # a node that waits for its network is looked at more often, as upstream does while it starts
+
+
+class NodeAgent:
+    """`pleg_error` answers why the PLEG is unhealthy; `network_ready` is called when the pods' network became usable."""
+
+    def __init__(
+        self,
+        config: Config,
+        client: Client | None,
+        cri: CriClient,
+        recorder: EventRecorder,
+        clock: Clock,
+        state: NodeState,
+        pleg_error: Callable[[], str],
+        network_ready: Callable[[], None],
+    ) -> None:
+        self._config, self._client, self._cri, self._recorder, self._clock, self._state = config, client, cri, recorder, clock, state
+        self._pleg_error, self._network_ready = pleg_error, network_ready
+        if state.informer is not None:
+            state.informer.on_change(self._observed)
+        self.runtime_version = ""
+        self._runtime_failure = ""
+        self._pod_cidr = ""
+        self._images: tuple[Object, ...] = ()
+        self._reporter = NodeReporter(config, client, recorder, clock) if client else None
+        self._registered = asyncio.Event()
+        self._check_runtime = asyncio.Event()
+
+    # The runtime's readiness
+
+    async def watch_runtime(self) -> None:
+        """Know whether the runtime and its network are ready, until cancelled."""
+        if self._config.pod_cidr and self._client is None:
+            self._pod_cidr = self._config.pod_cidr
+        given = ""
+        while True:
+            before = self._state.runtime_conditions, self._runtime_failure
+            try:
+                if not self.runtime_version:
+                    answer = await self._cri.version()
+                    self.runtime_version = f"{answer.runtime_name}://{answer.runtime_version}"
+                if self._pod_cidr != given or (self._pod_cidr and self._runtime_failure):
+                    await self._cri.update_pod_cidr(self._pod_cidr)
+                    given = self._pod_cidr
+                    log.info("Updating runtime config through cri with podcidr", CIDR=given)
+                self._state.runtime_conditions = await self._cri.status()
+                self._runtime_failure = ""
+            except CriError as error:
+                self._runtime_failure = "container runtime is down"
+                if before[1] != self._runtime_failure:
+                    log.error("Container runtime sanity check failed", err=error)
+            if (self._state.runtime_conditions, self._runtime_failure) != before:
+                self._state.changed.set()
+                if not self._state.network_error():
+                    self._network_ready()
+            ready = not self._runtime_failure and not self._state.network_error()
+            self._check_runtime.clear()
+            try:
+                async with asyncio.timeout(RUNTIME_CHECK_S if ready else RUNTIME_CHECK_NOT_READY_S):
+                    await self._check_runtime.wait()
+            except TimeoutError:
+                continue
+
+    def _observed(self, node: Object) -> None:
+        cidr = (node.get("spec") or {}).get("podCIDR") or ""
+        if cidr and cidr != self._pod_cidr:
+            self._pod_cidr = cidr
+            self._check_runtime.set()
+
+    # Registration and status
+
+    def facts(self) -> node_status.Facts:
+        """All that the status is made of, now."""
+        conditions = self._state.runtime_conditions
+        problems = [self._runtime_failure] if self._runtime_failure else [node_status.runtime_error(conditions.get("RuntimeReady"))]
+        problems.append(self._state.network_error())
+        if error := self._pleg_error():
+            problems.append(f"PLEG is not healthy: {error}")
+        if self._state.shutting_down:
+            problems.append("node is shutting down")
+        now = self._clock.monotonic()
+        return node_status.Facts(
+            node_name=self._config.node_name,
+            hostname=self._config.hostname,
+            machine=self._state.machine,
+            release=version.major_minor(),
+            git_version=version.git_version(),
+            runtime_version=self.runtime_version,
+            addresses=self._state.addresses,
+            port=self._config.port,
+            max_pods=self._state.pods_max,
+            reserved=self._state.reserved,
+            eviction_hard=self._config.eviction_hard,
+            pressure=frozenset(c for c in eviction.RESOURCE_OF if self._state.pressure.has(c, now)),
+            not_ready=tuple(dict.fromkeys(p for p in problems if p)),
+            provider_id=self._config.provider_id,
+            abilities=self._cri.abilities,
+            images=self._images,
+        )
+
+    async def run(self) -> None:
+        """Register, then report until cancelled."""
+        if self._reporter is None:
+            return
+        if self._config.register_node:
+            await self._reporter.register(self.facts)
+        self._registered.set()
+        self._recorder.node(NORMAL, "Starting", "Starting kubelet.")
+        while True:
+            self._state.changed.clear()
+            try:
+                await self._list_images()
+                await self._reporter.report(self.facts(), self._state.registered())
+            except FAILURES as error:
+                log.error("Error updating node status, will retry", err=error)
+            try:
+                async with asyncio.timeout(self._config.status_update_s):
+                    await self._state.changed.wait()
+            except TimeoutError:
+                continue
+
+    async def _list_images(self) -> None:
+        try:
+            images = await self._cri.images()
+        except CriError:
+            return
+        self._images = node_status.image_list((([*i.repo_digests, *i.repo_tags], int(i.size)) for i in images), self._config.node_images_max)
+
+    # The heartbeat
+
+    async def heartbeat(self) -> None:
+        """Renew the node's lease until cancelled."""
+        if self._reporter is None:
+            return
+        await self._registered.wait()
+        period_s = self._reporter.lease_period_s
+        failures = 0
+        while True:
+            try:
+                await self._reporter.renew_lease()
+                failures = 0
+            except FAILURES as error:
+                failures += 1
+                log.error("Failed to update lease", err=error)
+            await asyncio.sleep(period_s if failures == 0 else min(0.2 * 2**failures, 7.0, period_s))

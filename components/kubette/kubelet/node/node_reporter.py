@@ -1,0 +1,130 @@
+"""What a kubelet writes of its node: the registration, the status and the lease. When, and of which facts, is the caller's business."""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from kubette.apimachinery import status as api_status
+from kubette.apimachinery import timestamps
+from kubette.apimachinery.status import ApiError
+from kubette.client import resources
+from kubette.client.rest import FAILURES, Client, PatchType
+from kubette.client.transport import TransportError
+from kubette.component_base import logs
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.node import node_status
+from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
+from kubette.kubelet.status.status_patch import normalized
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+Object = dict[str, Any]
+
+LEASE_NAMESPACE = "kube-node-lease"
+REGISTER_RETRY_S_MAX = 7.0
+
+
+class NodeReporter:
+    def __init__(self, config: Config, client: Client, recorder: EventRecorder, clock: Clock) -> None:
+        self._config, self._client, self._recorder, self._clock = config, client, recorder, clock
+        self.lease_period_s = config.lease_duration_s * 0.25
+        self._reported_at = float("-inf")
+        self._told: dict[str, str] = {}
+        self._lease: Object | None = None
+
+    async def register(self, facts: Callable[[], node_status.Facts]) -> None:
+        """Until it succeeds."""
+        delay_s = 0.1
+        while True:
+            node = node_status.initial_node(facts(), self._config.node_labels, self._config.taints, None, self._clock.wall())
+            log.info("Attempting to register node", node=self._config.node_name)
+            try:
+                await self._client.create(resources.NODES, "", node)
+                self._reported_at = self._clock.monotonic()
+                log.info("Successfully registered node", node=self._config.node_name)
+                return
+            except ApiError as error:
+                if api_status.is_already_exists(error):
+                    if await self._reconcile(node):
+                        return
+                else:
+                    log.error("Unable to register node with API server", err=error, node=self._config.node_name)
+            except TransportError as error:
+                log.error("Unable to register node with API server", err=error, node=self._config.node_name)
+            await asyncio.sleep(delay_s)
+            delay_s = min(2 * delay_s, REGISTER_RETRY_S_MAX)
+
+    async def _reconcile(self, wanted: Object) -> bool:
+        """The node exists: make its labels and annotation what a kubelet of this configuration sets."""
+        try:
+            node = await self._client.get(resources.NODES, "", self._config.node_name)
+            metadata: Object = {}
+            for field in ("labels", "annotations"):
+                shown = node["metadata"].get(field) or {}
+                missing = {k: v for k, v in wanted["metadata"][field].items() if shown.get(k) != v}
+                if missing:
+                    metadata[field] = missing
+            if metadata:
+                await self._client.patch(resources.NODES, "", self._config.node_name, {"metadata": metadata})
+            log.info("Node was previously registered", node=self._config.node_name)
+            return True
+        except FAILURES as error:
+            log.error("Unable to register node with API server", err=error, node=self._config.node_name)
+            return False
+
+    async def report(self, facts: node_status.Facts, shown: Object | None) -> None:
+        """`shown` is the node as a cache has it. Raises what the client raises."""
+        now = self._clock.monotonic()
+        if shown is None:
+            shown = await self._client.get(resources.NODES, "", self._config.node_name)
+        old = shown.get("status") or {}
+        new = node_status.compute_status(facts, old, self._clock.wall())
+        own = {name: old.get(name) for name in new}
+        changed = normalized(node_status.without_heartbeats(own)) != normalized(node_status.without_heartbeats(new))
+        if not changed and now - self._reported_at < self._config.status_report_s:
+            return
+        patch = {"status": node_status.status_patch(old, new)}
+        await self._client.patch(resources.NODES, "", self._config.node_name, patch, PatchType.STRATEGIC, "status")
+        self._reported_at = now
+        self._tell(new["conditions"])
+
+    def _tell(self, conditions: list[Object]) -> None:
+        for condition in conditions:
+            reason = node_status.EVENT_REASONS.get((condition["type"], condition["status"]))
+            if reason and self._told.get(condition["type"]) != condition["status"]:
+                first = condition["type"] not in self._told
+                self._told[condition["type"]] = condition["status"]
+                if not (first and reason == "NodeNotReady"):
+                    self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
+
+    async def renew_lease(self) -> None:
+        """Raises what the client raises; the lease is then read anew."""
+        lease, self._lease = self._lease, None
+        self._lease = await self._renew(lease)
+
+    async def _renew(self, lease: Object | None) -> Object:
+        name, stamp = self._config.node_name, timestamps.format_micro_time(self._clock.wall())
+        if lease is None:
+            try:
+                lease = await self._client.get(resources.LEASES, LEASE_NAMESPACE, name)
+            except ApiError as error:
+                if not api_status.is_not_found(error):
+                    raise
+                metadata: Object = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [await self._owner()]}
+                spec = {"holderIdentity": name, "leaseDurationSeconds": self._config.lease_duration_s, "renewTime": stamp}
+                return await self._client.create(resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec})
+        if not lease["metadata"].get("ownerReferences"):
+            lease = {**lease, "metadata": {**lease["metadata"], "ownerReferences": [await self._owner()]}}
+        spec = {**lease["spec"], "holderIdentity": name, "leaseDurationSeconds": self._config.lease_duration_s, "renewTime": stamp}
+        return await self._client.update(resources.LEASES, {**lease, "spec": spec})
+
+    async def _owner(self) -> Object:
+        """The node that the lease goes with. There is no lease of a node that is not there: it would stay for ever."""
+        name = self._config.node_name
+        try:
+            node = await self._client.get(resources.NODES, "", name)
+        except FAILURES as error:
+            log.error("Failed to get node when trying to set owner ref to the node lease", err=error, node=name)
+            raise
+        return {"apiVersion": "v1", "kind": "Node", "name": name, "uid": node["metadata"]["uid"]}

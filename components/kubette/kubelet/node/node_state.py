@@ -1,0 +1,56 @@
+"""What the kubelet knows of its own node: one place that pods, volumes, eviction and the status all read. `node_agent` reports it."""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any
+
+from kubette.client import resources
+from kubette.client.informer import Informer
+from kubette.client.rest import Client
+from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.decisions import admission, eviction
+from kubette.kubelet.node import machine, node_status
+
+Object = dict[str, Any]
+
+SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
+
+
+class NodeState:
+    """Each field that changes has one writer, who then sets `changed`."""
+
+    def __init__(self, config: Config, client: Client | None) -> None:
+        self._config = config
+        self.name = config.node_name
+        self.machine = machine.read(config.root_dir)
+        self.addresses = tuple(config.node_ips or (machine.default_address(),))
+        self.pods_max = config.pods_max(self.machine.cpus)
+        self.reserved = config.system_reserved, config.kube_reserved
+        self.informer = Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
+        self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # by node_agent
+        self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
+        self.shutting_down = False  # by node_shutdown
+        self.changed = asyncio.Event()
+
+    def registered(self) -> Object | None:
+        """The node's object as the API server has it."""
+        return self.informer.get(self.name) if self.informer is not None else None
+
+    def labels(self) -> Mapping[str, str]:
+        """Those of its object; before there is one, those that it will be registered with."""
+        own = {**node_status.default_labels(self._config.hostname, self.machine.architecture), **self._config.node_labels}
+        return (self.registered() or {}).get("metadata", {}).get("labels") or own
+
+    def allocatable(self) -> Mapping[str, str]:
+        return node_status.allocatable(self.machine, self.pods_max, self.reserved, self._config.eviction_hard)
+
+    def network_error(self) -> str:
+        """Why pods cannot have a network, empty if they can."""
+        return node_status.network_error(self.runtime_conditions.get("NetworkReady"))
+
+    def admit(self, pod: Object, others: list[Object]) -> admission.Rejection | None:
+        """Why the pod cannot run here beside the others."""
+        if self.shutting_down:
+            return SHUTTING_DOWN
+        node = self.registered() or {"metadata": {"name": self.name, "labels": self.labels()}}
+        return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)

@@ -1,0 +1,69 @@
+"""Static pods from a web server (`staticPodURL`, `--manifest-url`): one Pod or a PodList, asked for every `httpCheckFrequency`.
+
+While the server does not answer, or answers what is no pod, everything stays as it is.
+"""
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+
+import aiohttp
+
+from kubette.apimachinery import timestamps
+from kubette.component_base import config_file, logs
+from kubette.component_base.config_file import ConfigFileError
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.sources import static_pods
+from kubette.kubelet.sources.pod_sources import Told
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+ANSWER_S = 10.0
+
+
+class UrlSource:
+    """`put` and `remove` are called with static pods."""
+
+    def __init__(
+        self,
+        url: str,
+        headers: Mapping[str, Sequence[str]],
+        node_name: str,
+        clock: Clock,
+        period_s: float,
+        put: Callable[[Pod], None],
+        remove: Callable[[Pod], None],
+    ) -> None:
+        self._url, self._node_name, self._clock, self._period_s = url, node_name, clock, period_s
+        self._headers = [(name, value) for name, values in headers.items() for value in values]
+        self._told = Told(put, remove)
+        self._content: bytes | None = None
+        self.has_synced = False
+
+    def take(self, content: bytes) -> None:
+        """What the server sent. Raises InvalidManifest."""
+        if content == self._content:
+            return
+        try:
+            document = config_file.parse_document(content, self._url)
+        except ConfigFileError as error:
+            raise static_pods.no_pod(self._url, error.cause) from error
+        is_list = isinstance(document, dict) and document.get("kind") == "PodList"
+        manifests = [{"apiVersion": "v1", "kind": "Pod", **item} for item in document.get("items") or ()] if is_list else [document]
+        now = timestamps.format_micro_time(self._clock.wall())
+        found = [static_pods.from_manifest(static_pods.checked(one, self._url), self._url, self._node_name, now, "http") for one in manifests]
+        self._told.follow({pod_spec.full_name(pod): pod for pod in found})
+        self._content, self.has_synced = content, True
+
+    async def run(self) -> None:
+        """Ask until cancelled."""
+        async with aiohttp.ClientSession(headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)) as session:
+            while True:
+                try:
+                    async with session.get(self._url) as answer:
+                        answer.raise_for_status()
+                        self.take(await answer.read())
+                except (aiohttp.ClientError, TimeoutError, ValueError, static_pods.InvalidManifest) as error:
+                    log.error("Failed to read pods from URL", err=error, url=self._url)
+                await asyncio.sleep(self._period_s)

@@ -1,0 +1,225 @@
+"""Pure: `containerStatuses` and its like, from the spec, what was shown before and what the runtime has (kubelet_pods' convertToAPIContainerStatuses)."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any
+
+from kubette.apimachinery import timestamps
+from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
+from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+
+Status = dict[str, Any]
+Object = dict[str, Any]
+
+CONTAINER_CREATING = "ContainerCreating"
+POD_INITIALIZING = "PodInitializing"
+RUNTIME_PREFIX = "containerd://"
+MESSAGES_MAX = 12 * 1024  # characters of all termination messages of a pod
+_NOT_LOCATED = "The container could not be located when the pod was terminated"
+_NOT_LOCATED_USED_TO_RUN = "The container could not be located when the pod was deleted.  The container used to be Running"
+_INITIALIZED_BEFORE = "Unable to get init container status from container runtime and pod has been initialized, treat it as exited normally"
+
+
+class Group(StrEnum):
+    """Which containers of a pod; the value is the field of its status."""
+
+    INIT = "initContainerStatuses"
+    REGULAR = "containerStatuses"
+    EPHEMERAL = "ephemeralContainerStatuses"
+
+
+@dataclass(frozen=True, slots=True)
+class Inputs:
+    """What the status depends on beside the pod and the runtime."""
+
+    now: float
+    release: tuple[int, int]
+    is_generation_tracked: bool = True
+    shows_stop_signal: bool = False
+    host_ips: tuple[str, ...] = ()
+    waiting: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # container name -> reason, message of the last failed start
+    ready: Mapping[str, bool] = field(default_factory=dict)  # container id -> readiness (absent: no probe)
+    started: Mapping[str, bool] = field(default_factory=dict)  # container id -> startup (absent: no probe)
+    is_terminal: bool = False  # all containers are stopped for good
+    terminated_reason: tuple[str, str] | None = None  # why the kubelet ended the pod: Evicted, DeadlineExceeded
+    is_disruption: bool = False  # and that it did so for the node's sake
+    resize: tuple[str, str, str] | None = None  # the condition of a resize that is not done, its reason and message
+
+
+def unknown_end(message: str = _NOT_LOCATED) -> Object:
+    """The end of a container of which nothing is left that tells how it went."""
+    return {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": message, "startedAt": None, "finishedAt": None}
+
+
+def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
+    """One status a container, in the order of the spec."""
+    specs = {Group.INIT: pod_spec.init_containers, Group.REGULAR: pod_spec.containers, Group.EPHEMERAL: pod_spec.ephemeral_containers}[group](pod)
+    shown = {s["name"]: s for s in (pod.get("status") or {}).get(group.value) or []}
+    answer = []
+    for spec in specs:
+        attempts, old = runtime.attempts(spec["name"]), shown.get(spec["name"])
+        status = _from_runtime(attempts, old, inputs) if attempts else _without_runtime(pod, spec, group, old, runtime)
+        _apply_waiting(pod, spec, status, runtime, inputs)
+        if group is not Group.EPHEMERAL:
+            _ready_and_started(spec, status, attempts, inputs, init=group is Group.INIT)
+        if inputs.release >= (1, 31) and (mounts := _volume_mounts(spec)):
+            status["volumeMounts"] = mounts
+        if inputs.release >= (1, 33) and attempts:
+            _resources(spec, status)
+        answer.append(status)
+    return answer
+
+
+def _terminated(container: Container) -> Object:
+    reason = container.reason or ("Completed" if container.exit_code == 0 else "Error")
+    state: Object = {"exitCode": container.exit_code, "reason": reason}
+    if container.message:
+        state["message"] = container.message
+    state["startedAt"] = timestamps.format_time(container.started_at) if container.started_at else None
+    state["finishedAt"] = timestamps.format_time(container.finished_at) if container.finished_at else None
+    state["containerID"] = RUNTIME_PREFIX + container.id
+    return {"terminated": state}
+
+
+def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs) -> Status:
+    latest = attempts[0]
+    status: Status = {
+        "name": latest.name,
+        "state": {"waiting": {}},
+        "lastState": {},
+        "ready": False,
+        "restartCount": latest.restart_count,
+        "image": latest.image,
+        "imageID": latest.image_id,
+        "containerID": RUNTIME_PREFIX + latest.id,
+    }
+    old_state, old_last = (old or {}).get("state") or {}, (old or {}).get("lastState") or {}
+    if latest.state is ContainerState.RUNNING:
+        status["state"] = {"running": {"startedAt": timestamps.format_time(latest.started_at)}}
+    elif latest.state is ContainerState.EXITED:
+        status["state"] = _terminated(latest)
+    elif latest.state is ContainerState.UNKNOWN and old_state.get("running"):
+        status["state"] = {"terminated": unknown_end()}
+        status["restartCount"] = (old or {}).get("restartCount", 0) + 1
+    if len(attempts) > 1 and attempts[1].state is ContainerState.EXITED:
+        status["lastState"] = _terminated(attempts[1])
+    elif old_state.get("terminated") and (old or {}).get("containerID") != status["containerID"]:
+        # The runtime keeps no trace of the one before; what was told of it stays true.
+        status["lastState"] = old_state
+    elif old_last.get("terminated"):
+        status["lastState"] = old_last
+    if latest.uid is not None and inputs.release >= (1, 33):
+        status["user"] = {"linux": {"uid": latest.uid, "gid": latest.gid or 0, "supplementalGroups": list(latest.groups)}}
+    if inputs.shows_stop_signal and latest.stop_signal:
+        status["stopSignal"] = latest.stop_signal
+    return status
+
+
+def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, runtime: PodRuntime) -> Status:
+    """A container the runtime does not know (yet, or any more)."""
+    old_state, old_last = (old or {}).get("state") or {}, (old or {}).get("lastState") or {}
+    if old is not None and old_state.get("terminated"):
+        # It ended and was garbage-collected: what we reported stays true.
+        return dict(old)
+    status: Status = {
+        "name": spec["name"],
+        "state": {"waiting": {"reason": POD_INITIALIZING if pod_spec.init_containers(pod) else CONTAINER_CREATING}},
+        "lastState": old_last,
+        "ready": False,
+        "restartCount": (old or {}).get("restartCount", 0),
+        "image": spec.get("image", ""),
+        "imageID": "",
+    }
+    regular = {c["name"] for c in pod_spec.containers(pod)}
+    if group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
+        status["state"] = {
+            "terminated": {"exitCode": 0, "reason": "Completed", "message": _INITIALIZED_BEFORE, "startedAt": None, "finishedAt": None}
+        }
+    elif old_state.get("running") and not old_last.get("terminated"):
+        # It ran and is gone without a trace (a reboot, the runtime's store lost): counted as one end.
+        status["lastState"] = {"terminated": unknown_end(_NOT_LOCATED_USED_TO_RUN)}
+        status["restartCount"] += not pod_spec.is_deleted(pod)
+    return status
+
+
+def _apply_waiting(pod: Pod, spec: Object, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
+    """A container that could not be started waits, and says why; its last end moves to lastState."""
+    waiting = inputs.waiting.get(spec["name"])
+    if waiting is None or inputs.is_terminal or not pod_actions.should_be_restarted(pod, spec, runtime):
+        return
+    if status["state"].get("terminated"):
+        status["lastState"] = status["state"]
+    reason, message = waiting
+    status["state"] = {"waiting": {"reason": reason, **({"message": message} if message else {})}}
+
+
+def _ready_and_started(spec: Object, status: Status, attempts: list[Container], inputs: Inputs, *, init: bool) -> None:
+    running = bool(status["state"].get("running"))
+    container_id = attempts[0].id if attempts else ""
+    started = running and inputs.started.get(container_id, not spec.get("startupProbe"))
+    status["started"] = started
+    if init and not pod_spec.is_sidecar(spec):
+        terminated = status["state"].get("terminated")
+        status["ready"] = bool(terminated and terminated["exitCode"] == 0)
+    else:
+        status["ready"] = started and inputs.ready.get(container_id, not spec.get("readinessProbe"))
+
+
+def _volume_mounts(spec: Object) -> list[Object]:
+    mounts = []
+    for mount in spec.get("volumeMounts") or []:
+        entry = {"name": mount["name"], "mountPath": mount["mountPath"]}
+        if mount.get("readOnly"):
+            to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+            entry |= {"readOnly": True, "recursiveReadOnly": "Enabled" if to_the_ground else "Disabled"}
+        mounts.append(entry)
+    return mounts
+
+
+def _resources(spec: Object, status: Status) -> None:
+    resources = spec.get("resources") or {}
+    if resources.get("requests"):
+        status["allocatedResources"] = resources["requests"]
+    status["resources"] = {k: v for k, v in resources.items() if v}
+
+
+def limit_messages(status: Status) -> None:
+    """Containers share the room that a pod has for their termination messages."""
+    entries = [entry for group in Group for entry in status.get(group.value) or []]
+    for entry in entries:
+        for state in (entry["state"], entry.get("lastState") or {}):
+            end = state.get("terminated") or {}
+            if len(end.get("message") or "") > MESSAGES_MAX // len(entries):
+                state["terminated"] = end | {"message": end["message"][: MESSAGES_MAX // len(entries)]}
+
+
+# The end
+
+
+def end_statuses(pod: Pod, status: Status) -> None:
+    """Once a pod is over, containers that never told how they ended count as failed; those that initialization never reached stay waiting."""
+    regular, init = status["containerStatuses"], status.get(Group.INIT.value) or []
+    for entry in (regular if _has_initialized(pod, regular, init) else []) + _begun(init):
+        if not entry["state"].get("terminated"):
+            entry["state"] = {"terminated": unknown_end()}
+            entry["ready"] = entry["started"] = False
+
+
+def _has_initialized(pod: Pod, regular: list[Status], init: list[Status]) -> bool:
+    if not pod_spec.init_containers(pod):
+        return True
+    if any((s.get("lastState") or {}).get("terminated") or "waiting" not in s["state"] for s in regular):
+        return True
+    ends = [(init[-1].get(name) or {}).get("terminated") for name in ("lastState", "state")] if init else []
+    return any(end and end["exitCode"] == 0 for end in ends)
+
+
+def _begun(init: list[Status]) -> list[Status]:
+    """All but the last ones that never started; the first one always counts."""
+    for index in range(len(init) - 1, -1, -1):
+        if "waiting" not in init[index]["state"] or (init[index].get("lastState") or {}).get("terminated"):
+            return init[: index + 1]
+    return init[:1]

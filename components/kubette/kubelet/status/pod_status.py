@@ -1,0 +1,235 @@
+"""Pure: the status the API server shows for a pod, from its spec and what the runtime has (kubelet_pods' generateAPIPodStatus).
+
+Nothing here asks or stores anything: the previous status, the waiting reasons of the last sync and the probes' results are given.
+"""
+
+from typing import Any
+
+from kubette.api import pod_resources, qos
+from kubette.apimachinery import timestamps
+from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
+from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.status import container_statuses
+from kubette.kubelet.status.container_statuses import Group, Inputs
+
+# Nobody else writes these: one that is not there any more is over.
+PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
+OWN_CONDITIONS = PASSING_CONDITIONS | {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"}
+
+Status = dict[str, Any]
+Object = dict[str, Any]
+
+
+def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
+    """The whole new status; conditions keep their transition time where they did not change."""
+    old: Status = pod.get("status") or {}
+    status: Status = {}
+    for group in Group:
+        if group is Group.REGULAR or pod["spec"].get(group.value.replace("Statuses", "s")):
+            status[group.value] = container_statuses.container_statuses(pod, group, runtime, inputs)
+    status["phase"] = phase(pod, status, runtime, is_terminal=inputs.is_terminal)
+    if pod_spec.is_finished(old):
+        # How a pod ended stays true, whatever is left of its containers.
+        status["phase"] = old["phase"]
+    if status["phase"] == old.get("phase"):
+        status |= {name: old[name] for name in ("reason", "message") if old.get(name)}
+    if inputs.is_terminal and inputs.terminated_reason:
+        status["phase"] = "Failed"
+        status["reason"], status["message"] = inputs.terminated_reason
+    for name in ("resize", "nominatedNodeName", "resourceClaimStatuses"):
+        if old.get(name):
+            status[name] = old[name]
+    if inputs.is_generation_tracked and pod["metadata"].get("generation"):
+        status["observedGeneration"] = pod["metadata"]["generation"]
+    status["qosClass"] = old.get("qosClass") or qos.qos_class(pod)
+    status["startTime"] = old.get("startTime") or timestamps.format_time(inputs.now)
+    if inputs.release >= (1, 36):
+        # What the pod has as a whole: its own resources, or the sum of its containers'.
+        totals = {side: {name: str(amount) for name, amount in pod_resources.total(pod["spec"], side).items()} for side in ("limits", "requests")}
+        status["resources"] = {side: amounts for side, amounts in totals.items() if amounts}
+        if totals["requests"]:
+            status["allocatedResources"] = totals["requests"]
+    _addresses(pod, runtime, inputs, old, status)
+    status["conditions"] = conditions(pod, runtime, status, old.get("conditions") or [], inputs)
+    if inputs.is_terminal:
+        _end(pod, status)
+    container_statuses.limit_messages(status)
+    return status
+
+
+def _end(pod: Pod, status: Status) -> None:
+    """The last word about a pod (the status manager's TerminatePod): its conditions keep telling how far it came."""
+    container_statuses.end_statuses(pod, status)
+    if not pod_spec.is_static(pod) and not pod_spec.is_finished(status):
+        status["phase"] = "Failed"
+
+
+def _addresses(pod: Pod, runtime: PodRuntime, inputs: Inputs, old: Status, status: Status) -> None:
+    if inputs.host_ips:
+        status["hostIP"] = inputs.host_ips[0]
+        if inputs.release >= (1, 29):
+            status["hostIPs"] = [{"ip": ip} for ip in inputs.host_ips]
+    sandbox = runtime.ready_sandbox
+    ips: tuple[str, ...] = sandbox.ips if sandbox else ()
+    if pod_spec.host_network(pod):
+        ips = inputs.host_ips
+    elif not ips:
+        # The address stays shown after the end of the pod, as upstream does.
+        ips = tuple(entry["ip"] for entry in old.get("podIPs") or [])
+    if ips:
+        status["podIP"] = ips[0]
+        status["podIPs"] = [{"ip": ip} for ip in ips]
+
+
+# Phase
+
+
+def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -> str:
+    """upstream's getPhase."""
+    shown = {s["name"]: s for s in [*(status.get(Group.INIT) or []), *status[Group.REGULAR]]}
+    pending = pending_sidecars = running = waiting = unknown = 0
+    for spec in pod_spec.init_containers(pod):
+        known = shown.get(spec["name"])
+        if pod_spec.is_sidecar(spec):
+            if known is None:
+                unknown += 1
+            elif known["state"].get("running"):
+                running += 1
+                pending_sidecars += not known.get("started")
+            elif not _last_end(known):
+                waiting += 1
+                pending_sidecars += 1
+            continue
+        end = _last_end(known)
+        if end is None:
+            pending += 1
+        elif end["exitCode"] != 0 and not pod_spec.container_wants_restart(pod, spec, end["exitCode"]):
+            return "Failed"
+    stopped = succeeded = over = 0
+    for spec in pod_spec.containers(pod):
+        known = shown.get(spec["name"])
+        end = _last_end(known)
+        if known is None:
+            unknown += 1
+        elif known["state"].get("running"):
+            running += 1
+        elif end is None:
+            waiting += 1
+        else:
+            stopped += 1
+            succeeded += end["exitCode"] == 0 and "terminated" in known["state"]
+            over += not pod_spec.container_wants_restart(pod, spec, end["exitCode"])
+    if pending or waiting or (pending_sidecars and not _has_run(pod, runtime)) or unknown:
+        return "Pending"
+    if running:
+        return "Running"
+    if not stopped:
+        return "Pending"
+    if stopped != over and (not is_terminal or pod_spec.is_static(pod)):
+        return "Running"
+    return "Succeeded" if stopped == succeeded else "Failed"
+
+
+def _last_end(known: Status | None) -> Object | None:
+    """How a container that does not run ended last; None when it runs, or never ran."""
+    if known is None or known["state"].get("running"):
+        return None
+    return known["state"].get("terminated") or (known.get("lastState") or {}).get("terminated")
+
+
+def _has_run(pod: Pod, runtime: PodRuntime) -> bool:
+    """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending again."""
+    names, sandbox = {c["name"] for c in pod_spec.containers(pod)}, runtime.sandboxes[0].id if runtime.sandboxes else ""
+    return any(c.name in names and c.sandbox_id == sandbox and c.state in (ContainerState.RUNNING, ContainerState.EXITED) for c in runtime.containers)
+
+
+# Conditions
+
+
+def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object], inputs: Inputs) -> list[Object]:
+    """The kubelet's conditions; those of others (readiness gates, DisruptionTarget) are kept as they are."""
+    own: list[Object] = []
+    if inputs.release >= (1, 29):
+        own.append({"type": "PodReadyToStartContainers", "status": "False" if pod_actions.sandbox_changed(pod, runtime)[0] else "True"})
+    own.append({"type": "Initialized", **_initialized(pod, status)})
+    containers_ready = _containers_ready(pod, status)
+    own.append({"type": "Ready", **_ready(pod, old, containers_ready)})
+    own.append({"type": "ContainersReady", **containers_ready})
+    own.append({"type": "PodScheduled", "status": "True"})
+    if inputs.release >= (1, 36) and pod_spec.could_restart_all(pod):
+        own.append({"type": "AllContainersRestarting", "status": "True" if pod_actions.restarting_all(pod, runtime) else "False"})
+    if inputs.resize:
+        kind, reason, message = inputs.resize
+        own.append({"type": kind, "status": "True", "reason": reason, "message": message})
+    if inputs.is_disruption and inputs.terminated_reason:
+        own.append({"type": "DisruptionTarget", "status": "True", "reason": "TerminationByKubelet", "message": inputs.terminated_reason[1]})
+    by_type = {c["type"]: c for c in old}
+    generation = pod["metadata"].get("generation") if inputs.is_generation_tracked else None
+    for condition in own:
+        before = by_type.get(condition["type"])
+        unchanged = before is not None and before.get("status") == condition["status"]
+        condition["lastProbeTime"] = None
+        condition["lastTransitionTime"] = (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
+        if generation:
+            condition["observedGeneration"] = generation
+    names = OWN_CONDITIONS | {c["type"] for c in own}
+    return own + [c for c in old if c["type"] not in names]
+
+
+def _completed(status: Status) -> Object | None:
+    if status["phase"] == "Succeeded":
+        return {"status": "False", "reason": "PodCompleted"}
+    if status["phase"] == "Failed":
+        return {"status": "False", "reason": "PodFailed"}
+    return None
+
+
+def _initialized(pod: Pod, status: Status) -> Object:
+    if status["phase"] == "Succeeded":
+        return {"status": "True", "reason": "PodCompleted"}
+    known = {s["name"]: s for s in status.get("initContainerStatuses") or []}
+    if any(s["state"].get("running") or s["state"].get("terminated") for s in status["containerStatuses"]):
+        return {"status": "True"}
+    incomplete, unknown = [], []
+    for spec in pod_spec.init_containers(pod):
+        entry = known.get(spec["name"])
+        if entry is None:
+            unknown.append(spec["name"])
+        elif not (entry.get("started") if pod_spec.is_sidecar(spec) else entry["ready"]):
+            incomplete.append(spec["name"])
+    return _incomplete("ContainersNotInitialized", [("unknown", unknown), ("incomplete", incomplete)])
+
+
+def _containers_ready(pod: Pod, status: Status) -> Object:
+    if completed := _completed(status):
+        return completed
+    known = {s["name"]: s for s in [*(status.get("initContainerStatuses") or []), *status["containerStatuses"]]}
+    unready, unknown = [], []
+    for spec in [*(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)), *pod_spec.containers(pod)]:
+        entry = known.get(spec["name"])
+        if entry is None:
+            unknown.append(spec["name"])
+        elif not entry["ready"]:
+            unready.append(spec["name"])
+    return _incomplete("ContainersNotReady", [("unknown", unknown), ("unready", unready)])
+
+
+def _incomplete(reason: str, groups: list[tuple[str, list[str]]]) -> Object:
+    messages = [f"containers with {adjective} status: [{' '.join(names)}]" for adjective, names in groups if names]
+    return {"status": "False", "reason": reason, "message": ", ".join(messages)} if messages else {"status": "True"}
+
+
+def _ready(pod: Pod, old: list[Object], containers_ready: Object) -> Object:
+    if containers_ready["status"] != "True":
+        return dict(containers_ready)
+    messages = []
+    for gate in pod["spec"].get("readinessGates") or []:
+        kind = gate["conditionType"]
+        condition = next((c for c in old if c["type"] == kind), None)
+        if condition is None:
+            messages.append(f'corresponding condition of pod readiness gate "{kind}" does not exist.')
+        elif condition.get("status") != "True":
+            messages.append(f'the status of pod readiness gate "{kind}" is not "True", but {condition.get("status")}')
+    return {"status": "False", "reason": "ReadinessGatesNotReady", "message": ", ".join(messages)} if messages else {"status": "True"}
