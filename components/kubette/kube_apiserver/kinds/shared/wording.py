@@ -8,7 +8,7 @@ from kubette.apimachinery.field_errors import FieldError
 
 # The minor release that brought a wording, the wording, and what was said before.
 _CHANGES = (
-    (35, r"^((?:name part |prefix part |may have mixed case, but should otherwise match: )?must be no more than \d+) bytes", r"\1 characters"),
+    (35, r"(must be no more than \d+) bytes", r"\1 characters"),
     (37, '^(supported values: )"MountOption", ', r"\1"),
     (35, "^a valid label key must", "a qualified name must"),
     (35, "`configMapKeyRef`, `secretKeyRef` or `fileKeyRef`$", "`configMapKeyRef` or `secretKeyRef`"),
