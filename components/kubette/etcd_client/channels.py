@@ -1,34 +1,29 @@
-"""The gRPC channels to a cluster's endpoints, and which of them is in use. Bodies are raw bytes: messages are made by the callers."""
+"""The connections to a cluster's endpoints, and which of them is in use. Bodies are raw bytes: messages are made by the callers."""
 
-from collections.abc import Callable, Sequence
-from pathlib import Path
-from typing import Any
+import asyncio
+import functools
+import math
+import os
+import ssl
+from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-import grpc
+from kubette.component_base import tls, tls_words
+from kubette.etcd_api.errors import Code
+from kubette.etcd_client.connection import Call, Connection
+from kubette.etcd_client.errors import EtcdError
+from kubette.stdx.clock import SYSTEM_CLOCK
 
-from kubette.component_base.run import StartupError
-
-_OPTIONS = [
-    ("grpc.max_receive_message_length", -1),  # a list may be larger than any default; etcd's own limits bound it
-    ("grpc.max_send_message_length", -1),
-    ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.keepalive_time_ms", 30_000),  # the values of the API server's etcd client
-    ("grpc.keepalive_timeout_ms", 10_000),
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 1000),  # an endpoint that comes back is used again within a second
-    ("grpc.enable_http_proxy", 0),
-]
+DIAL_TIMEOUT_S = 3.0
+REDIAL_S = 0.1  # until then, a failure to connect is every caller's answer
 
 
 class Channels:
-    """One channel an endpoint; `current` is the index of the one in use."""
+    """One connection an endpoint, made when it is needed; `current` is the index of the one in use."""
 
     def __init__(self, endpoints: Sequence[str], ca_file: str = "", cert_file: str = "", key_file: str = "") -> None:
         assert endpoints, "no endpoints"
-        self._channels = [_open(endpoint, ca_file, cert_file, key_file) for endpoint in endpoints]
-        self._unary: list[dict[str, Callable[..., Any]]] = [{} for _ in self._channels]
+        self._channels = [_Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None) for one in endpoints]
         self.current = 0
 
     def __len__(self) -> int:
@@ -39,39 +34,88 @@ class Channels:
         if self.current == at:
             self.current = (at + 1) % len(self._channels)
 
-    def unary(self, at: int, method: str) -> Callable[..., Any]:
-        """The callable of a unary method, bytes to bytes."""
-        callables = self._unary[at]
-        found = callables.get(method)
-        if found is None:
-            found = callables[method] = self._channels[at].unary_unary(method)
-        return found
+    async def unary(self, at: int, method: str, request: bytes, timeout_s: float) -> bytes:
+        """Raises EtcdError."""
+        connection = await self._channels[at].connected(min(timeout_s, DIAL_TIMEOUT_S))
+        try:
+            async with asyncio.timeout(timeout_s):
+                call = await connection.begin(method, request, ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m"), is_unary=True)
+                try:
+                    answer, more = await call.read(), await call.read()
+                finally:
+                    call.close()
+        except TimeoutError:
+            raise EtcdError(Code.DEADLINE_EXCEEDED, "context deadline exceeded", definite=False) from None
+        if answer is None or more is not None:
+            raise EtcdError(Code.INTERNAL, "cardinality violation: expected one response", definite=False)
+        return answer
 
-    def stream(self, at: int, method: str) -> Callable[..., Any]:
-        """The callable of a bidirectional stream of bytes."""
-        opened: Callable[..., Any] = self._channels[at].stream_stream(method)
-        return opened
+    async def stream(self, at: int, method: str, request: bytes) -> Call:
+        """A call with many answers, which a member ends when it has no leader. Raises EtcdError."""
+        connection = await self._channels[at].connected(DIAL_TIMEOUT_S)
+        return await connection.begin(method, request, ("hasleader", "true"), is_unary=False)
 
     async def close(self) -> None:
         for channel in self._channels:
-            await channel.close()
+            channel.close()
 
 
-def _open(endpoint: str, ca_file: str, cert_file: str, key_file: str) -> grpc.aio.Channel:
-    parts = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
-    target = parts.netloc or parts.path
-    if parts.scheme == "unix":
-        return grpc.aio.insecure_channel(f"unix:{parts.netloc}{parts.path}", options=_OPTIONS)
-    if parts.scheme != "https":
-        return grpc.aio.insecure_channel(target, options=_OPTIONS)
-    credentials = grpc.ssl_channel_credentials(_read(ca_file), _read(key_file), _read(cert_file))
-    return grpc.aio.secure_channel(target, credentials, options=_OPTIONS)
+class _Channel:
+    def __init__(self, endpoint: str, context: ssl.SSLContext | None) -> None:
+        self._url, self._context = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}"), context
+        self._connection: Connection | None = None
+        self._dialling = asyncio.Lock()
+        self._failure, self._failed_at = "", -math.inf
+
+    async def connected(self, timeout_s: float) -> Connection:
+        """Raises a definite EtcdError."""
+        # Before the lock, which lets one waiter through in a turn of the loop: under load a queue at it would never end.
+        if self._connection is not None and not self._connection.refusal:
+            return self._connection
+        async with self._dialling:
+            if self._connection is not None and not self._connection.refusal:
+                return self._connection
+            if SYSTEM_CLOCK.monotonic() >= self._failed_at + REDIAL_S:
+                try:
+                    async with asyncio.timeout(timeout_s):
+                        self._connection = await self._dial()
+                    return self._connection
+                except (OSError, ValueError) as error:
+                    self._failure, self._failed_at = _words(error), SYSTEM_CLOCK.monotonic()
+            raise EtcdError(Code.UNAVAILABLE, f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}", definite=True)
+
+    async def _dial(self) -> Connection:
+        loop, url = asyncio.get_running_loop(), self._url
+        new = functools.partial(Connection, "https" if self._context else "http", url.netloc or "localhost")
+        if url.scheme == "unix":
+            _, connection = await loop.create_unix_connection(new, url.netloc + url.path)
+        else:
+            _, connection = await loop.create_connection(new, url.hostname or "localhost", url.port or 443, ssl=self._context)
+        try:
+            # Nothing is asked before the server has spoken: up to then a failure is definite.
+            await connection.settled.wait()
+        except asyncio.CancelledError:
+            connection.close("context canceled")
+            raise
+        if connection.refusal:
+            raise OSError(connection.refusal)
+        return connection
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close("the client connection is closing")
 
 
-def _read(path: str) -> bytes | None:
-    if not path:
-        return None
-    try:
-        return Path(path).read_bytes()
-    except OSError as error:
-        raise StartupError(f"open {path}: {(error.strerror or str(error)).lower()}") from error
+def _words(error: Exception) -> str:
+    if isinstance(error, ssl.SSLError):
+        return f"authentication handshake failed: {tls_words.handshake_failure(error)}"
+    if isinstance(error, OSError) and error.errno and error.errno > 0:
+        return f"connect: {os.strerror(error.errno).lower()}"
+    return "i/o timeout" if isinstance(error, TimeoutError) else str(error) or "EOF"
+
+
+def _context(ca_file: str, cert_file: str, key_file: str) -> ssl.SSLContext:
+    """Raises StartupError."""
+    context = tls.client_context(ca_file, cert_file, key_file)
+    context.set_alpn_protocols(["h2"])
+    return context

@@ -9,13 +9,12 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
-import grpc
 from google.protobuf.message import Message
 
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.channels import Channels
-from kubette.etcd_client.errors import from_grpc
+from kubette.etcd_client.errors import EtcdError
 from kubette.etcd_client.watch import Watcher
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -68,18 +67,17 @@ class Client:
         while True:
             at = self._channels.current
             try:
-                answer: Answer = response.FromString(await self._channels.unary(at, method)(body, timeout=self._timeout_s))
+                answer: Answer = response.FromString(await self._channels.unary(at, method, body, self._timeout_s))
                 return answer
-            except grpc.aio.AioRpcError as error:
-                failure = from_grpc(error)
+            except EtcdError as failure:
                 if failure.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
                     self._channels.leave(at)
                 if failure.code is not Code.UNAVAILABLE or not (idempotent or failure.never_sent):
-                    raise failure from error
+                    raise
                 now = SYSTEM_CLOCK.monotonic()
                 give_up = give_up or now + (self._patience_s if patience_s is None else patience_s)
                 if now >= give_up:
-                    raise failure from error
+                    raise
             failures += 1
             if failures >= len(self._channels):
                 # Every endpoint has had its turn: a member that restarts needs a moment.

@@ -3,8 +3,6 @@
 A timeout after the bytes left is not definite: a write may or may not have happened, at any later time.
 """
 
-import grpc
-
 from kubette.etcd_api.errors import COMPACTED, NOT_SUPPORTED_FOR_LEARNER, Code
 
 # The server refuses these before proposing anything, or the answer is the outcome itself.
@@ -21,8 +19,6 @@ _DEFINITE = frozenset(
         Code.UNAUTHENTICATED,
     }
 )
-# grpc's own words for "no byte of the request left this process".
-_NEVER_SENT = ("failed to connect to all addresses", "Failed to pick subchannel", "DNS resolution failed", "empty address list")
 
 
 class EtcdError(Exception):
@@ -48,14 +44,11 @@ class CompactedError(EtcdError):
         self.compact_revision = compact_revision
 
 
-def from_grpc(error: grpc.aio.AioRpcError) -> EtcdError:
-    """The error of one call, judged."""
-    code = Code(error.code().value[0])
-    message = error.details() or code.name
+def from_status(code: Code, message: str) -> EtcdError:
+    """What a server answered to one call, judged."""
     if message == COMPACTED[1]:
         return CompactedError()
     if message == NOT_SUPPORTED_FOR_LEARNER[1]:
         # A member that is joining refuses nearly everything; the others do not. (Up to 3.4 this is its code.)
         return EtcdError(Code.UNAVAILABLE, message, definite=True)
-    never_sent = code is Code.UNAVAILABLE and any(words in message for words in _NEVER_SENT)
-    return EtcdError(code, message, definite=never_sent or code in _DEFINITE)
+    return EtcdError(code, message, definite=code in _DEFINITE)

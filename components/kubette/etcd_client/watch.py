@@ -6,14 +6,12 @@ is where it resumes, at whatever endpoint. Ends only by `CompactedError`, by the
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any
-
-import grpc
 
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.channels import Channels
-from kubette.etcd_client.errors import CompactedError, EtcdError, from_grpc
+from kubette.etcd_client.connection import Call
+from kubette.etcd_client.errors import CompactedError, EtcdError
 from kubette.stdx.backoff import Backoff
 
 _RESUME = Backoff(base_s=0.05, cap_s=1.0)
@@ -33,7 +31,7 @@ class Watcher:
         self._channels = channels
         self._request = request
         self._on_created = on_created
-        self._call: Any = None
+        self._call: Call | None = None
         self._endpoint = 0
         self._failures = 0
         self.is_open = False  # false while the stream is broken
@@ -51,22 +49,19 @@ class Watcher:
         """End the watch; safe to call twice."""
         self.is_open = False
         if self._call is not None:
-            self._call.cancel()
+            self._call.close()
             self._call = None
 
     async def __anext__(self) -> pb.WatchResponse:
         while True:
             try:
                 if self._call is None:
-                    await self._open()
+                    self._call = await self._open()
                 body = await self._call.read()
-            except grpc.aio.AioRpcError as error:
-                await self._broke(from_grpc(error))
+            except EtcdError as error:
+                await self._broke(error)
                 continue
-            except asyncio.InvalidStateError:
-                await self._broke(None)
-                continue
-            if body is grpc.aio.EOF:
+            if body is None:
                 await self._broke(None)
                 continue
             response = pb.WatchResponse.FromString(body)
@@ -100,10 +95,9 @@ class Watcher:
                 self._request.start_revision = max(self._request.start_revision, response.header.revision + 1)
             return response
 
-    async def _open(self) -> None:
+    async def _open(self) -> Call:
         self._endpoint = self._channels.current
-        call = self._call = self._channels.stream(self._endpoint, _METHOD)(metadata=(("hasleader", "true"),))
-        await call.write(pb.WatchRequest(create_request=self._request).SerializeToString())
+        return await self._channels.stream(self._endpoint, _METHOD, pb.WatchRequest(create_request=self._request).SerializeToString())
 
     async def _broke(self, failure: EtcdError | None) -> None:
         """The stream ended: go to the next endpoint and pause, or raise if the failure is the answer."""

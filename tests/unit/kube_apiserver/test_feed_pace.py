@@ -1,4 +1,4 @@
-"""However many write, the watch of etcd, which yields one response at a time, is not left behind."""
+"""However many write, a slow watch of etcd is not left behind."""
 
 import asyncio
 from pathlib import Path
@@ -12,11 +12,11 @@ from kubette.kube_apiserver.storage.feed import LAG_REVISIONS_MAX
 
 @pytest.mark.slow
 async def test_no_write_is_answered_far_ahead_of_the_watch_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def as_grpc_reads(watcher: Any) -> Any:
+    async def one_in_a_turn(watcher: Any) -> Any:
         await asyncio.sleep(0)
         return await watcher.responses.get()
 
-    monkeypatch.setattr(memory_etcd._Watcher, "__anext__", as_grpc_reads)
+    monkeypatch.setattr(memory_etcd._Watcher, "__anext__", one_in_a_turn)
     async with api_in_process.serving(tmp_path) as api:
 
         async def lag(number: int) -> int:

@@ -7,8 +7,7 @@ notices (whose order etcd got wrong for years, #15220). A consistent read is the
 
 Several events of one revision arrive in one response; subscribers are woken once a response.
 
-A gRPC stream yields one response in a turn of the event loop, while any number of writes go out in one. On a busy server the stream would fall behind for
-good, so writers wait for it when it does (`keep_pace`).
+The stream cannot stay behind: when it is, writers wait for it (`keep_pace`), and a read waits for as long as it moves.
 
 An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are looked up again (`landmark`) before
 anything that follows is believed. If they are not there, every subscriber lists again and its watchers are told 410: what they know did not happen.

@@ -1,0 +1,257 @@
+"""gRPC calls on one HTTP/2 connection (RFC 9113), in the event loop itself.
+
+grpcio hands a stream's messages over from another thread, one in a turn of the loop. A busy API server has few turns, so its watch of etcd fell behind
+for good. Here all that has arrived is read at once, and all requests of a turn leave in one write.
+"""
+
+import asyncio
+import struct
+from typing import cast
+from urllib.parse import unquote
+
+import hpack
+
+from kubette.etcd_api.errors import Code
+from kubette.etcd_client.errors import EtcdError, from_status
+
+DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
+ACK, END_STREAM, END_HEADERS, PADDED, HAS_PRIORITY = 1, 1, 4, 8, 32
+HEADER_TABLE_SIZE, ENABLE_PUSH, MAX_CONCURRENT_STREAMS, INITIAL_WINDOW_SIZE = range(1, 5)
+REFUSED_STREAM, CANCEL = 7, 8
+
+KEEPALIVE_S, KEEPALIVE_TIMEOUT_S = 30.0, 10.0  # those of upstream's API server
+WINDOW = 8 << 20  # how far a server may be ahead of a call's reader
+_DEFAULT_WINDOW, _FRAME_BYTES_MAX, _STREAM_ID_MAX = 65535, 16384, 2**31 - 1
+_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+_FRAME, _SETTING, _MESSAGE = struct.Struct(">IBI"), struct.Struct(">HI"), struct.Struct(">BI")
+
+
+class Call:
+    """One request and the messages that answer it. Whoever began it closes it."""
+
+    def __init__(self, connection: "Connection", stream: int, request: bytes, is_unary: bool, window: int) -> None:
+        self._connection, self.stream, self.is_unary, self.send_window = connection, stream, is_unary, window
+        self.unsent = memoryview(_MESSAGE.pack(0, len(request)) + request)
+        self.received, self.unacknowledged = bytearray(), 0
+        self.failure: EtcdError | None = None
+        self.has_ended = False
+        self.news = asyncio.Event()
+
+    async def read(self) -> bytes | None:
+        """The next message, without waiting if it is here; None after the last. Raises EtcdError."""
+        received = self.received
+        while True:
+            if len(received) >= _MESSAGE.size and len(received) >= (end := _MESSAGE.size + _MESSAGE.unpack_from(received)[1]):
+                message = bytes(received[_MESSAGE.size : end])
+                del received[:end]
+                return message
+            if self.failure is not None:
+                raise self.failure
+            if self.has_ended:
+                return None
+            self.unacknowledged = self._connection.acknowledge(self.stream, self.unacknowledged)
+            self.news.clear()
+            await self.news.wait()
+
+    def close(self) -> None:
+        if not self.has_ended:
+            self._connection.end(self, EtcdError(Code.CANCELLED, "context canceled", definite=False), is_cut_off=True)
+
+
+class Connection(asyncio.Protocol):
+    """`refusal` says why it takes no more calls; `settled` is set when the server has spoken, or has gone."""
+
+    _transport: asyncio.Transport
+
+    def __init__(self, scheme: str, authority: str) -> None:
+        self.refusal, self.settled = "", asyncio.Event()
+        self._loop = asyncio.get_running_loop()
+        self._target = [(":method", "POST"), (":scheme", scheme), (":authority", authority)]
+        self._encoder, self._decoder = hpack.Encoder(), hpack.Decoder()
+        self._calls: dict[int, Call] = {}
+        self._sending: dict[int, Call] = {}
+        self._has_room = asyncio.Event()
+        self._next_stream, self._calls_max = 1, _STREAM_ID_MAX
+        self._send_window = self._first_window = _DEFAULT_WINDOW
+        self._in, self._out, self._unacknowledged = b"", bytearray(_PREFACE), 0
+        self._header_block, self._header_flags = b"", 0
+        self._has_heard = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._send(SETTINGS, 0, 0, _SETTING.pack(ENABLE_PUSH, 0) + _SETTING.pack(INITIAL_WINDOW_SIZE, WINDOW))
+        self.acknowledge(0, WINDOW)
+        self._flush()
+        self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.close(f"error reading from server: {exc or 'EOF'}")
+
+    def close(self, why: str) -> None:
+        self._refuse(why)
+        self._keepalive.cancel()
+        for call in list(self._calls.values()):
+            self.end(call, EtcdError(Code.UNAVAILABLE, why, definite=False))
+
+    def _refuse(self, why: str) -> None:
+        """The connection ends with its last call."""
+        self.refusal = self.refusal or why
+        self.settled.set()
+        self._has_room.set()
+        if not self._calls and not self._transport.is_closing():
+            self._transport.abort()
+
+    def _check_silence(self, has_pinged: bool) -> None:
+        # Without a call under way a server takes pings amiss.
+        is_silent, self._has_heard = not self._has_heard and bool(self._calls or has_pinged), False
+        if is_silent and has_pinged:
+            self.close("keepalive ping failed to receive ACK within timeout")
+            return
+        if is_silent:
+            self._send(PING, 0, 0, bytes(8))
+        # Twice in a period: a silence is noticed at the second look after it began.
+        self._keepalive = self._loop.call_later(KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent)
+
+    # Calls
+
+    async def begin(self, method: str, request: bytes, metadata: tuple[str, str], *, is_unary: bool) -> Call:
+        """Raises a definite EtcdError."""
+        while len(self._calls) >= self._calls_max and not self.refusal:
+            self._has_room.clear()
+            await self._has_room.wait()
+        if self._next_stream > _STREAM_ID_MAX:
+            self._refuse("the connection has used up its streams")
+        if self.refusal:
+            raise EtcdError(Code.UNAVAILABLE, self.refusal, definite=True)
+        call = Call(self, self._next_stream, request, is_unary, self._first_window)
+        self._next_stream += 2
+        self._calls[call.stream] = self._sending[call.stream] = call
+        headers = [*self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata]
+        self._send(HEADERS, END_HEADERS, call.stream, self._encoder.encode(headers))
+        self._send_requests()
+        return call
+
+    def end(self, call: Call, failure: EtcdError | None, *, is_cut_off: bool = False) -> None:
+        del self._calls[call.stream]
+        self._sending.pop(call.stream, None)
+        call.has_ended, call.failure = True, failure
+        call.news.set()
+        self._has_room.set()
+        if is_cut_off:
+            self._send(RST_STREAM, 0, call.stream, CANCEL.to_bytes(4))
+        if self.refusal:
+            self._refuse(self.refusal)
+
+    # Out
+
+    def acknowledge(self, stream: int, taken: int) -> int:
+        """Lets the server send as much again, once that is worth a frame; answers what is still to be acknowledged."""
+        if taken < WINDOW // 4:
+            return taken
+        self._send(WINDOW_UPDATE, 0, stream, taken.to_bytes(4))
+        return 0
+
+    def _send_requests(self) -> None:
+        for call in list(self._sending.values()):
+            while (size := min(len(call.unsent), call.send_window, self._send_window, _FRAME_BYTES_MAX)) > 0:
+                piece, call.unsent = call.unsent[:size], call.unsent[size:]
+                call.send_window -= size
+                self._send_window -= size
+                self._send(DATA, END_STREAM if call.is_unary and not call.unsent else 0, call.stream, piece)
+            if not call.unsent:
+                del self._sending[call.stream]
+
+    def _send(self, kind: int, flags: int, stream: int, payload: bytes | memoryview) -> None:
+        if not self._out:
+            self._loop.call_soon(self._flush)
+        self._out += _FRAME.pack(len(payload) << 8 | kind, flags, stream)
+        self._out += payload
+
+    def _flush(self) -> None:
+        out, self._out = self._out, bytearray()
+        if not self._transport.is_closing():
+            self._transport.write(bytes(out))
+
+    # In
+
+    def data_received(self, data: bytes) -> None:
+        data, at, self._has_heard = self._in + data, 0, True
+        try:
+            while len(data) - at >= _FRAME.size:
+                length_and_kind, flags, stream = _FRAME.unpack_from(data, at)
+                length, kind = divmod(length_and_kind, 256)
+                if length > _FRAME_BYTES_MAX:
+                    raise ValueError("frame too large")
+                if (end := at + _FRAME.size + length) > len(data):
+                    break
+                self._frame(kind, flags, stream & _STREAM_ID_MAX, data[end - length : end])
+                at = end
+            self._in = data[at:]
+        except (ValueError, IndexError, struct.error, hpack.HPACKError) as error:
+            self.close(f"error reading from server: http2: {error}")
+
+    def _frame(self, kind: int, flags: int, stream: int, payload: bytes) -> None:
+        call, size = self._calls.get(stream), len(payload)
+        if kind in (DATA, HEADERS) and flags & PADDED:
+            payload = payload[1 : size - payload[0]]
+        if kind == DATA:
+            self._unacknowledged = self.acknowledge(0, self._unacknowledged + size)
+            if call is not None:
+                call.received += payload
+                call.unacknowledged += size
+                call.news.set()
+                if flags & END_STREAM:
+                    self._finished(call, {})
+        elif kind in (HEADERS, CONTINUATION):
+            self._headers(call, kind, flags, payload)
+        elif kind == WINDOW_UPDATE:
+            if call is not None:
+                call.send_window += int.from_bytes(payload)
+            elif not stream:
+                self._send_window += int.from_bytes(payload)
+            self._send_requests()
+        elif kind == RST_STREAM and call is not None:
+            code = int.from_bytes(payload)
+            self.end(call, EtcdError(Code.UNAVAILABLE, f"stream terminated by RST_STREAM with error code: {code}", definite=code == REFUSED_STREAM))
+        elif kind == SETTINGS and not flags & ACK:
+            self._settings(dict(_SETTING.iter_unpack(payload)))
+        elif kind == PING and not flags & ACK:
+            self._send(PING, ACK, 0, payload)
+        elif kind == GOAWAY:
+            self._refuse("the connection is draining")
+            # Later streams than the one that it names have not been looked at: RFC 9113 §8.7.
+            for unseen in [one for one in self._calls.values() if one.stream > int.from_bytes(payload[:4])]:
+                self.end(unseen, EtcdError(Code.UNAVAILABLE, self.refusal, definite=True))
+
+    def _headers(self, call: Call | None, kind: int, flags: int, payload: bytes) -> None:
+        if kind == HEADERS:
+            self._header_block, self._header_flags = payload[5:] if flags & HAS_PRIORITY else payload, flags
+        elif len(self._header_block) > WINDOW:
+            raise ValueError("header block too large")
+        else:
+            self._header_block += payload
+        if flags & END_HEADERS:
+            headers = dict(self._decoder.decode(self._header_block))  # also of a call that is gone: the table must follow
+            if call is not None and self._header_flags & END_STREAM:
+                self._finished(call, headers)
+
+    def _finished(self, call: Call, trailers: dict[str, str]) -> None:
+        failure = None
+        if "grpc-status" not in trailers:
+            failure = EtcdError(Code.UNAVAILABLE, "server closed the stream without sending trailers", definite=False)
+        elif code := Code(int(trailers["grpc-status"])):
+            failure = from_status(code, unquote(trailers.get("grpc-message", code.name)))
+        self.end(call, failure, is_cut_off=bool(call.unsent) or not call.is_unary)
+
+    def _settings(self, settings: dict[int, int]) -> None:
+        if HEADER_TABLE_SIZE in settings:
+            self._encoder.header_table_size = settings[HEADER_TABLE_SIZE]
+        self._calls_max = settings.get(MAX_CONCURRENT_STREAMS, self._calls_max)
+        growth = settings.get(INITIAL_WINDOW_SIZE, self._first_window) - self._first_window
+        self._first_window += growth
+        for call in self._sending.values():
+            call.send_window += growth
+        self._send(SETTINGS, ACK, 0, b"")
+        self._send_requests()
+        self._has_room.set()
+        self.settled.set()

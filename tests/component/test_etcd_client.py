@@ -1,0 +1,77 @@
+"""The client's own HTTP/2, against the real etcd and ours, with TLS and without."""
+
+import asyncio
+import os
+import signal
+import subprocess
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from harness import apiserver, pki
+from harness.ports import free_port
+from kubette.etcd_client import Client, EtcdError, connection
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
+
+Member = tuple[Client, subprocess.Popen[bytes]]
+
+
+@pytest.fixture(params=["real http", "real https", "ours https"])
+async def member(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Member]:
+    whose, scheme = request.param.split()
+    authority, url = pki.Authority(tmp_path, "ca"), f"{scheme}://127.0.0.1:{free_port()}"
+    pair = authority.issue("etcd", addresses=["127.0.0.1"])
+    flags = [f"--data-dir={tmp_path}/data", f"--listen-client-urls={url}", f"--advertise-client-urls={url}", "--max-concurrent-streams=20"]
+    flags += [f"--listen-peer-urls=http://127.0.0.1:{free_port()}"]
+    if scheme == "https":
+        flags += [f"--cert-file={pair.cert}", f"--key-file={pair.key}", f"--trusted-ca-file={authority.cert}", "--client-cert-auth"]
+    with subprocess.Popen([*(apiserver.OURS if whose == "ours" else apiserver.real("etcd")), *flags]) as process:  # noqa: ASYNC220
+        try:
+            endpoints = [f"http://127.0.0.1:{free_port()}", url]  # nobody listens at the first
+            async with Client(endpoints, ca_file=authority.cert, cert_file=pair.cert, key_file=pair.key, timeout_s=60, patience_s=60) as client:
+                await client.range(b"up")
+                yield client, process
+        finally:
+            process.kill()
+
+
+async def test_many_calls_large_messages_refusals_and_a_death(member: Member) -> None:
+    client, process = member
+    large = bytes(range(256)) * 4096
+    values = [b"small"] * 100 + [large] * (connection.WINDOW // len(large) + 2)
+    async with client.watch(b"k", b"l", start_revision=1) as watcher:
+        await client.put(b"k", b"first")
+        seen = list((await anext(watcher)).events)
+        await asyncio.gather(*(client.put(b"k%03d" % number, value) for number, value in enumerate(values)))
+        assert [pair.value for pair in (await client.range(b"k0", b"l")).kvs] == values
+        while len(seen) <= len(values):
+            seen += (await anext(watcher)).events
+    assert [event.kv.mod_revision for event in seen] == list(range(2, len(values) + 3))
+    with pytest.raises(EtcdError, match="larger than max") as refused:
+        await client.put(b"huge", large * 5)
+    assert refused.value.definite
+    assert (await client.range(b"huge")).count == 0
+
+    process.send_signal(signal.SIGSTOP)
+    asyncio.get_running_loop().call_soon(process.kill)
+    with pytest.raises(EtcdError) as lost:
+        await client.put(b"k", b"perhaps")
+    assert not lost.value.definite
+    with pytest.raises(EtcdError) as absent:
+        await client.range(b"k", patience_s=0)
+    assert absent.value.never_sent
+
+
+@pytest.mark.parametrize("member", ["real http"], indirect=True)
+async def test_a_server_that_does_not_answer_a_ping_is_left(member: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+    client, process = member
+    await client.close()
+    monkeypatch.setattr(connection, "KEEPALIVE_S", 0.2)
+    await client.range(b"again")
+    monkeypatch.setattr(connection, "KEEPALIVE_TIMEOUT_S", 0.01)
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)  # noqa: ASYNC222
+    with pytest.raises(EtcdError, match="keepalive ping failed"):
+        await client.put(b"k", b"v")
