@@ -99,7 +99,7 @@ class RequestMetrics:
             )
         )
 
-    def observe(self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float) -> None:
+    def observe(self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float, queued_s: float) -> None:
         verb = info.verb.upper() if info.is_resource else request.method
         verb = _VERBS.get(verb, verb)
         scope = "" if not info.is_resource else "resource" if info.name else "namespace" if info.namespace else "cluster"
@@ -110,8 +110,8 @@ class RequestMetrics:
         if code in _TERMINATED:
             self._terminations.inc(verb, *what, str(code))
         if verb not in ("WATCH", "CONNECT"):
-            for histogram in self._durations:
-                histogram.observe(seconds, verb, *what)
+            for histogram, counted_s in zip(self._durations, (seconds, seconds - queued_s), strict=True):
+                histogram.observe(counted_s, verb, *what)
 
     def _objects(self) -> Iterator[tuple[str, str, float]]:
         for store in self._catalogue.current.stores():

@@ -53,6 +53,7 @@ NOBODY = UserInfo("")
 READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
 QUEUE_SHARE, QUEUE_S_MAX = 0.25, 60.0  # how much of its time a request may wait for a seat
+_QUEUED_S = web.RequestKey("queued_s", float)
 _CLASSIFIED = web.RequestKey("classified", dict)
 
 
@@ -114,7 +115,7 @@ class Server:
         if isinstance(result, Answer):
             trail.answered(result)
         trail.completed()
-        self._metrics.observe(info, request, code, core.clock.monotonic() - started)
+        self._metrics.observe(info, request, code, core.clock.monotonic() - started, request.get(_QUEUED_S, 0.0))
         if isinstance(result, Answer):
             result.headers.update(request.get(_CLASSIFIED, ()))
             # What has a form of its own (keys, OpenAPI) keeps it.
@@ -158,7 +159,9 @@ class Server:
         if gate is not None:
             kind = gate.classify(attrs)
             request[_CLASSIFIED] = kind.headers
+            came = self._core.clock.monotonic()
             await gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
+            request[_QUEUED_S] = self._core.clock.monotonic() - came
         self._in_flight.enter(mutating, gate is not None or PRIVILEGED_GROUP in attrs.user.groups)
         self._current.set(self._in_flight.current[mutating], "mutating" if mutating else "readOnly")
         try:

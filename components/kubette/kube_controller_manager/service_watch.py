@@ -7,7 +7,7 @@ from kubette.client import resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Handler, Informer
 from kubette.client.store import by_namespace
-from kubette.kube_controller_manager import service_pods
+from kubette.kube_controller_manager import pod_control, service_pods
 from kubette.kube_controller_manager.context import Context
 
 Object = dict[str, Any]
@@ -28,7 +28,7 @@ class ServiceWatch:
                 return
             for service in self.services.store.by_index(NAMESPACE, meta.namespace(pod)):
                 if service_pods.selects(service, pod):
-                    controller.enqueue(service)
+                    controller.enqueue_after(meta.key(service), pod_control.settling_s(len(self.pods.store)))
 
         def pod_updated(old: Object, new: Object) -> None:
             if service_pods.significant(old) != service_pods.significant(new):

@@ -18,7 +18,9 @@ class Leases:
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock
         self._current: dict[int, tuple[int, float, int]] = {}  # TTL → lease, when it was granted, objects attached
-        self._lock = asyncio.Lock()
+        # No lock: that lets one waiter through in a turn of the loop, and on a busy server the queue at it would never end.
+        self._no_grant = asyncio.Event()
+        self._no_grant.set()
 
     def forget(self) -> None:
         """Another etcd does not know them."""
@@ -26,11 +28,24 @@ class Leases:
 
     async def lease_for(self, ttl_s: int) -> int:
         """A lease that outlives `ttl_s`. Raises EtcdError."""
-        async with self._lock:
-            now = self._clock.monotonic()
-            lease, granted, attached = self._current.get(ttl_s, (0, 0.0, 0))
-            if not lease or now - granted > min(REUSE_S, ttl_s * 0.05) or attached >= ATTACHED_MAX:
-                answer = await self._client.lease_grant(int(ttl_s + min(REUSE_S, max(1.0, ttl_s * 0.05))))
-                lease, granted, attached = int(answer.ID), now, 0
-            self._current[ttl_s] = (lease, granted, attached + 1)
-            return lease
+        while not (lease := self._maybe_reuse(ttl_s)):
+            if not self._no_grant.is_set():
+                await self._no_grant.wait()
+                continue
+            self._no_grant.clear()
+            try:
+                now = self._clock.monotonic()
+                lease = int((await self._client.lease_grant(int(ttl_s + min(REUSE_S, max(1.0, ttl_s * 0.05))))).ID)
+                self._current[ttl_s] = (lease, now, 1)
+                break
+            finally:
+                self._no_grant.set()
+        return lease
+
+    def _maybe_reuse(self, ttl_s: int) -> int:
+        """0 when there is none that is young and has room."""
+        lease, granted, attached = self._current.get(ttl_s, (0, 0.0, 0))
+        if not lease or self._clock.monotonic() - granted > min(REUSE_S, ttl_s * 0.05) or attached >= ATTACHED_MAX:
+            return 0
+        self._current[ttl_s] = (lease, granted, attached + 1)
+        return lease
