@@ -29,6 +29,7 @@ from kubette.cri import services
 
 LAYER_SHARES = (0.4, 0.25, 0.2, 0.1, 0.04, 0.01)
 FILE_BYTES_MAX = 8 << 20
+GZIP_LEVEL = 1  # the image is made anew for each run
 TOOLS_RATIO_MAX, CONTAINERD_RATIO_MAX, START_MS_MORE_MAX, MEMORY_MB_MAX = 0.8, 1.2, 50.0, 80.0
 
 
@@ -42,7 +43,7 @@ def layers(packed_bytes: int) -> list[bytes]:
     files = (path for path in sorted(found, key=lambda path: zlib.crc32(os.fsencode(os.path.dirname(path)))) if not os.path.islink(path))
     made = []
     for share in LAYER_SHARES:
-        written, packer, packed = io.BytesIO(), zlib.compressobj(), 0
+        written, packer, packed = io.BytesIO(), zlib.compressobj(GZIP_LEVEL), 0
         with tarfile.open(fileobj=written, mode="w", dereference=True, format=tarfile.GNU_FORMAT) as archive:
             for path in () if made else ("/usr/bin/true", *(word for word in call("ldd", "/usr/bin/true").split() if word[0] == "/")):
                 archive.add(path)
@@ -123,7 +124,7 @@ def containerd_pull_s(folder: Path, name: str) -> float:
     folder.mkdir()
     (folder / "config").write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n')
     flags = [f"--{flag}={folder}/{flag}" for flag in ("config", "root", "state", "address")]
-    with subprocess.Popen([judges.find("containerd"), *flags], stderr=subprocess.DEVNULL) as daemon:
+    with subprocess.Popen(["unshare", "--mount", judges.find("containerd"), *flags], stderr=subprocess.DEVNULL) as daemon:
         try:
             eventually((folder / "address").exists)
             os.sync()
@@ -162,7 +163,7 @@ def measure(quick: bool) -> bool:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
         address = stack.enter_context(registries.registry(folder))
         six, big = f"{address}/six:1", f"{address}/big:1"
-        registries.push(oci_images.Layout(folder / "six", level=6).add("a", layers(image_mb * 10**6), Cmd=["/usr/bin/true"]), six)
+        registries.push(oci_images.Layout(folder / "six", level=GZIP_LEVEL).add("a", layers(image_mb * 10**6), Cmd=["/usr/bin/true"]), six)
         piece = os.urandom(10**6)
         registries.push(oci_images.Layout(folder / "big").add("a", [oci_images.layer(oci_images.file("big", piece * layer_mb))]), big)
         cluster = Cluster("bench", folder)

@@ -326,6 +326,7 @@ class Offline:
 
 
 # pytest runs the tests of the last base first.
+@pytest.mark.long
 class TestAsRoot(AtTheEnd, ForEveryUser):
     who, workers = ROOT, 0
 
