@@ -294,7 +294,7 @@ def _kind(flag: Flag) -> str:
 def _default(flag: Flag) -> str:
     """What pflag says of a default: nothing of an empty one."""
     value = flag.default
-    if value in ("", [], {}, 0, 0.0, False, None):
+    if value in ("", [], (), {}, 0, 0.0, False, None):
         return ""
     match flag.kind:
         case "string":

@@ -129,11 +129,7 @@ class Gateway:
             scope.start(self._follow_api(), "api")
             scope.start(self._watch_admin_file(), "admin")
             scope.start(self._synchronize(), "synchronize")
-            failure = scope.start(scope.wait(), "failure")
-            stopped = scope.start(stop.wait(), "stop")
-            await asyncio.wait([failure, stopped], return_when=asyncio.FIRST_COMPLETED)
-            if failure.done():
-                failure.result()
+            await stop.wait()
             for forwarder in [*self._forwarders, *self._ports.values()]:
                 await forwarder.close()
 
@@ -199,10 +195,7 @@ class Gateway:
                 watches.start(Provisioner(client, self._layout, self._cluster).run(), "storage")
                 metrics = MetricsServer(client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
                 watches.start(tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error)), "metrics")
-                reloaded, failed = watches.start(self._reload.wait()), watches.start(watches.wait())
-                await asyncio.wait([reloaded, failed], return_when=asyncio.FIRST_COMPLETED)
-                if failed.done():
-                    failed.result()
+                await self._reload.wait()
 
     async def _watch_admin_file(self) -> None:
         """Whoever types kubeadm on the machines does not tell us when there is a cluster, or another one."""
