@@ -19,7 +19,7 @@ from harness.eventually import eventually
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl")]
 
-LAST = "README.md"  # its end is the end of the cluster
+LAST = ("README.md", "docs/tour.md")  # one begins a cluster, the other ends it
 LESS = (
     # Exit code 5: no tests, which is what was asked for; a flag that is unknown is 4.
     (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
@@ -51,9 +51,9 @@ def session() -> Iterator[Session]:
 
 
 @pytest.mark.timeout(1800)  # a document brings up several clusters
-@pytest.mark.parametrize("document", sorted((one for one in documents() if steps(one)), key=lambda one: (one == LAST, one)))
+@pytest.mark.parametrize("document", sorted((one for one in documents() if steps(one)), key=lambda one: (one in LAST, one)))
 def test_every_command_of_the_document_works(session: Session, document: str) -> None:
-    if document == LAST:  # it begins with a cluster that was never there
+    if document == LAST[0]:  # it begins with a cluster that was never there
         session.run("kubette down --purge")
     else:
         code, printed = session.run("kubette status > /dev/null 2>&1 || kubette up")

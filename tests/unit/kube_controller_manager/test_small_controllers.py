@@ -23,8 +23,8 @@ NOW = 1_800_000_000.0
 YEAR_S = 365 * 86400.0
 
 
-def test_the_readme_names_how_many_there_are() -> None:
-    assert f"| kube-controller-manager | {len(controllers.CONTROLLERS)} controllers," in (Path(__file__).parents[3] / "README.md").read_text()
+def test_the_manual_names_how_many_there_are() -> None:
+    assert f"| kube-controller-manager | {len(controllers.CONTROLLERS)} controllers," in (Path(__file__).parents[3] / "docs/what-works.md").read_text()
 
 
 # Mirrored endpoints
