@@ -41,3 +41,11 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
     done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick"], capture_output=True, text=True, timeout=500)
     for title in ("start", "ConfigMaps: patch", "pods: create", "pods: list of 10, Protobuf", "custom: get", "custom: 3 watchers", "CRD of"):
         assert re.search(rf"^\| {title}[^|]*\| \d[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.needs("kube-apiserver", "kube-scheduler", "kube-controller-manager")
+@pytest.mark.parametrize(("which", "title"), [("scheduler", "pods bound, 30 nodes"), ("scale", "20 nodes Ready")])
+def test_control_planes_are_measured_side_by_side(which: str, title: str) -> None:
+    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500)
+    assert re.search(rf"{title} +(\| [\d,.]+ \S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr

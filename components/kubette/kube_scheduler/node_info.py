@@ -105,6 +105,7 @@ class NodeInfo:
         """A new one, or a newer state of one that is here."""
         key = meta.key(pod)
         known, self.pods[key] = self.pods.get(key), pod
+        self.pods_with_affinity.pop(key, None)
         if has_pod_affinity(pod):
             self.pods_with_affinity[key] = pod
         if known is not None:

@@ -15,6 +15,7 @@ log = logs.logger(__name__)
 
 FRESH_S = 5.0  # for this long an outcome is told again, a failure too
 WINDOW_S_MIN, WINDOW_S_MAX = 1.0, 50.0  # an older reading says little of now: two new ones are taken
+NODES_AT_ONCE = 32  # each costs the API server two connections
 TIMEOUT_S = 5.0
 
 
@@ -30,6 +31,7 @@ class Scraper:
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock
         self._nodes: dict[str, _Node] = {}
+        self._asking = asyncio.Semaphore(NODES_AT_ONCE)
 
     async def usage(self, names: Collection[str]) -> dict[str, Usage]:
         """Of those of these nodes that answer."""
@@ -59,6 +61,6 @@ class Scraper:
         return usage.between(first, last)
 
     async def _read(self, name: str) -> Reading:
-        async with asyncio.timeout(TIMEOUT_S):
+        async with self._asking, asyncio.timeout(TIMEOUT_S):
             summary = await self._client.request("GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"})
         return Reading(self._clock.monotonic(), summary)
