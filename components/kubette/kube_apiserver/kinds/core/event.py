@@ -16,6 +16,8 @@ class EventStrategy(Strategy):
     name_check = staticmethod(names.path_segment)
     qualified_finalizers = False
     allow_create_on_update = True
+    # What the group of the request calls the field.
+    reporter = "reportingComponent"
     selectable = (
         "involvedObject.kind",
         "involvedObject.namespace",
@@ -46,7 +48,7 @@ class EventStrategy(Strategy):
             is_right = is_new or namespace == involved
         if not is_right:
             errors.append(field_errors.invalid("involvedObject.namespace", involved, "does not match event.namespace"))
-        return errors + (_reported(obj) if is_new else [])
+        return errors + (_reported(obj, self.reporter) if is_new else [])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         first = cells.since(obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now)
@@ -79,11 +81,11 @@ class EventStrategy(Strategy):
         ]
 
 
-def _reported(obj: Object) -> Errors:
+def _reported(obj: Object, reporter: str) -> Errors:
     """By whom, what and why."""
     controller = obj.get("reportingComponent") or ""
-    errors = [] if controller else [field_errors.required("reportingComponent")]
-    errors += [field_errors.invalid("reportingComponent", controller, text) for text in names.qualified_name(controller)]
+    errors = [] if controller else [field_errors.required(reporter)]
+    errors += [field_errors.invalid(reporter, controller, text) for text in names.qualified_name(controller)]
     for name, longest in _LENGTH_MAX.items():
         value = obj.get(name) or ""
         if not value and name != "message":

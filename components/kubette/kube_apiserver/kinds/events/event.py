@@ -26,6 +26,7 @@ class EventStrategy(event.EventStrategy):
     """Of requests to events.k8s.io, which knows the fields of old only to show them."""
 
     qualified_finalizers = True
+    reporter = "reportingController"
 
     def validate_metadata(self, obj: Object) -> Errors:
         return object_meta.validate(obj, self.kind.namespaced, names.dns1123_subdomain) + object_meta.unqualified_finalizers(obj)

@@ -30,7 +30,7 @@ class IngressClassStrategy(Strategy):
         return errors + (_class_parameters(parameters, "spec.parameters") if parameters is not None else [])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("controller"), (old.get("spec") or {}).get("controller"), "spec.controller")
+        return immutable((obj.get("spec") or {}).get("controller", ""), (old.get("spec") or {}).get("controller", ""), "spec.controller")
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         return self.validate_transition(obj, old) + self.validate_spec(obj)

@@ -33,6 +33,8 @@ def _tidy(spec: Object) -> None:
     gone = {volume.get("name") for volume in spec.get("volumes") or [] if set(volume) <= {"name"}}
     if gone:
         spec["volumes"] = [volume for volume in spec["volumes"] if volume.get("name") not in gone]
+        if not spec["volumes"]:
+            del spec["volumes"]
     for container in all_containers(spec):
         if gone and container.get("volumeMounts"):
             container["volumeMounts"] = [mount for mount in container["volumeMounts"] if mount.get("name") not in gone]
