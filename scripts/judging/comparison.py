@@ -39,6 +39,18 @@ async def client(server: apiserver.Server) -> AsyncIterator[Server]:
         yield send
 
 
+def with_our_departure(real: Server) -> Server:
+    """Upstream refuses a patch that does not fit its type with a 500 that has no reason. We mean to say the same with 400."""
+
+    async def send(method: str, *more: Any, **named: Any) -> Answer:
+        answer = await real(method, *more, **named)
+        if method == "PATCH" and answer.status == 500 and "reason" not in answer.body:
+            return Answer(400, answer.body | {"reason": "BadRequest"}, answer.headers)
+        return answer
+
+    return send
+
+
 def _levels(answer: Answer) -> tuple[Any, ...]:
     if answer.status < 400:
         return answer.status, steady(answer.body), sorted(answer.warnings)

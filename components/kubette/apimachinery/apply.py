@@ -232,11 +232,11 @@ def _cap(managed: Managed) -> Managed:
 
 
 def check(config: Object, schema: Schema) -> None:
-    """Whether a configuration can be applied at all. Raises an ApiError that names object and field."""
+    """Whether a configuration can be applied at all. Raises BadRequest (upstream: an error 500 of the same words) that names object and field."""
     errors = typed.errors(config, schema)
     if errors:
         why = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
-        raise status.untyped(f"failed to create typed patch object ({_describe(config)}): {why}")
+        raise status.bad_request(f"failed to create typed patch object ({_describe(config)}): {why}")
     if (config.get("metadata") or {}).get("managedFields") is not None:
         raise status.bad_request("metadata.managedFields must be nil")
 
@@ -245,7 +245,7 @@ def not_converted(config: Object, why: str) -> status.ApiError:
     """The configuration's types are right by the schema, but a value is none of its type: a quantity or time that cannot be read."""
     kind = f"{_group_version(config)}, Kind={config.get('kind')}"
     text = f"failed to convert new object ({_describe(config)}) to proper version: unable to convert unstructured object to {kind}: {why}"
-    return status.untyped(text)
+    return status.bad_request(text)
 
 
 def apply(

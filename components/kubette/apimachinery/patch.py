@@ -16,10 +16,6 @@ JSON_PATCH_OPERATIONS_MAX = 10_000
 class PatchError(ValueError):
     """The patch does not apply; the message is upstream's."""
 
-    def __init__(self, message: str, *, is_malformed: bool = False) -> None:
-        super().__init__(message)
-        self.is_malformed = is_malformed  # one of the few faults that upstream knows to be the client's
-
 
 # --- JSON patch -------------------------------------------------------------------------------------------------------
 
@@ -228,7 +224,7 @@ def _list(value: Any, key: str) -> list[Any]:
 def _check_retain_keys(patch: dict[str, Any], retained: Any) -> None:
     given = [key for key, value in patch.items() if not key.startswith("$") and value is not None]
     if not isinstance(retained, list) or any(key not in retained for key in given):
-        raise PatchError("invalid patch format of retainKeys", is_malformed=True)
+        raise PatchError("invalid patch format of retainKeys")
 
 
 def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:

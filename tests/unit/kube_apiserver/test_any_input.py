@@ -1,4 +1,4 @@
-"""Whatever a client sends is its own error, or is done: no input makes the server fail. Every kind, every verb that takes a body, values made from the schema."""
+"""Whatever a client sends is its own error, or is done: no input ends in a 5xx. Every kind, every verb that takes a body, values made from the schema."""
 
 import json
 import random
@@ -72,13 +72,9 @@ def test_every_stored_kind_has_a_smallest_object() -> None:
 
 
 async def failure(api: Api, method: str, path: str, body: Any = None, **more: Any) -> list[str]:
-    """What to tell of a request that ended in a 5xx. One without a reason is how upstream refuses some patches."""
+    """What to tell of a request that ended in a 5xx."""
     answer = await api(method, path, body, **more)
-    return (
-        [f"{method} {path} {more} {json.dumps(body)[:600]}\n  {answer.body}"]
-        if answer.status >= 500 and (method != "PATCH" or "reason" in answer.body)
-        else []
-    )
+    return [f"{method} {path} {more} {json.dumps(body)[:600]}\n  {answer.body}"] if answer.status >= 500 else []
 
 
 @pytest.mark.parametrize("obj", SMALLEST, ids=lambda obj: f"{obj['kind']}-{obj['apiVersion'].replace('/', '-')}")

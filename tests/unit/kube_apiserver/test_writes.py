@@ -68,9 +68,9 @@ async def test_a_wrong_type_under_apply_names_object_and_field(api: Api) -> None
         (deployment(("a", "1"), ("a", "2")), f"{DEPLOYMENTS}/web", '(/web; apps/v1, Kind=Deployment): .spec.template.spec.containers[name="c"].env: duplicate entries for key [name="a"]'),
     ):  # fmt: skip
         answer = await apply(api, path, obj, fieldValidation="Ignore")
-        assert (answer.status, answer.body["message"]) == (500, f"failed to create typed patch object {text}")
+        assert (answer.status, answer.body["message"]) == (400, f"failed to create typed patch object {text}")
     answer = await apply(api, f"{DEPLOYMENTS}/web", deployment(resources={"limits": {"cpu": "much"}}))
-    assert answer.status == 500
+    assert answer.status == 400
     assert "failed to convert new object (/web; apps/v1, Kind=Deployment) to proper version" in answer.body["message"]
 
 

@@ -49,7 +49,7 @@ class Change:
         except patch.PatchError as error:
             if self.type == JSON_PATCH:
                 raise ApiError(422, "Invalid", REJECTED) from None  # upstream keeps the cause to itself
-            raise (status.bad_request if error.is_malformed else status.untyped)(str(error)) from None
+            raise status.bad_request(str(error)) from None  # upstream answers most of these with 500
         own = {"apiVersion": api_version, "kind": kind}
         if self.type == STRATEGIC:
             # The result is made into this type, whichever it names.

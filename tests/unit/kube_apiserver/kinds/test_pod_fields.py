@@ -79,7 +79,7 @@ def test_a_field_whose_feature_is_off_is_as_if_it_had_not_been_sent() -> None:
 def test_a_volume_of_an_unknown_kind_goes_with_its_mounts() -> None:
     obj = pod({"volumeMounts": [{"name": "i", "mountPath": "/i"}]}, volumes=[{"name": "i", "image": {"reference": "busybox"}}])
     spec = created("pods", obj, 34)["spec"]
-    assert (spec["volumes"], spec["containers"][0]["volumeMounts"]) == ([], [])
+    assert (spec.get("volumes"), spec["containers"][0]["volumeMounts"]) == (None, [])
 
 
 def test_what_will_not_work_is_warned_of() -> None:

@@ -31,7 +31,7 @@ class EndpointSliceStrategy(Strategy):
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         same = all(obj.get(name) == old.get(name) for name in ("endpoints", "ports", "addressType"))
-        same = same and all((obj.get("metadata") or {}).get(name) == (old.get("metadata") or {}).get(name) for name in ("labels", "annotations"))
+        same = same and meta.labels(obj) == meta.labels(old)
         meta.metadata(obj)["generation"] = meta.generation(old) + (not same)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
