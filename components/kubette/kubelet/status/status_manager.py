@@ -70,16 +70,18 @@ class StatusManager:
     def observed(self, shown: Pod, uid: str) -> None:
         """The server shows the pod (or the mirror of `uid`) like this: if it is not as we know it (an old backup was restored), write again."""
         known = self._statuses.get(uid)
-        if known is None or uid in self._dirty or uid in self._busy:
+        if known is None or uid in self._dirty:
             return
         if pod_spec.is_deleted(shown) and self._may_delete(uid):
-            self.mark(uid)
+            if uid not in self._busy:
+                self.mark(uid)
             return
-        now = self._clock.monotonic()
-        if now - self._reconciled_at.get(uid, -RECONCILE_S) >= RECONCILE_S and status_patch.status_patch(shown.get("status") or {}, known):
-            # At most once in ten seconds: a server that does not keep a field must not make us write for ever.
-            self._reconciled_at[uid] = now
-            self.mark(uid)
+        now, last = self._clock.monotonic(), self._reconciled_at.get(uid, -RECONCILE_S)
+        if last <= now and status_patch.status_patch(shown.get("status") or {}, known):
+            # At most once in ten seconds: a server that does not keep a field must not make us write for ever. What comes
+            # sooner, or during a write, is put off and not dropped: no later event may bring it up again.
+            self._reconciled_at[uid] = due = max(last + RECONCILE_S, now + (RETRY_S if uid in self._busy else 0))
+            asyncio.get_running_loop().call_later(due - now, self.mark, uid)
 
     async def wait_written(self) -> None:
         """Until the API server has what is known, or does not take it in time."""
