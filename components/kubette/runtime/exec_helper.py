@@ -19,6 +19,7 @@ import socket
 import termios
 from typing import Any, NamedTuple, NoReturn
 
+from kubette.component_base import process_title
 from kubette.runtime import launcher, syscalls
 from kubette.runtime.one_id import interception
 from kubette.stdx import descriptors
@@ -158,6 +159,7 @@ def _open_terminal(start: int) -> None:
 
 
 if __name__ == "__main__":
+    process_title.set_command_line(["/usr/bin/containerd-shim-runc-v2", "-namespace", "k8s.io"], os.environ, "containerd-shim")
     launcher.reset_signals()
     signal.signal(signal.SIGPIPE, lambda *_: None)  # unlike SIG_IGN, it does not outlast an exec
     gc.freeze()
