@@ -58,5 +58,5 @@ def test_a_pod_that_claims_a_device_waits_for_it() -> None:
     claiming = pod("trainer", resourceClaims=[{"name": "gpu", "resourceClaimName": "big"}])
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(claiming, Snapshot([node("a")]))
-    assert str(failure.value) == '0/1 nodes are available: resourceclaim "big" not found.'
+    assert str(failure.value) == '0/1 nodes are available: resourceclaim "big" cannot be allocated: this scheduler allocates no devices.'
     assert preemption.preempt(PROFILE, claiming, Snapshot([node("a")]), failure.value, []).message == ""
