@@ -19,7 +19,8 @@ FORMATS = sorted(Path(__file__).with_name("formats").glob("*.tar.xz"))
 def test_a_cluster_of_an_earlier_release_opens_whole(stored: Path, new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     cluster = new_cluster("first", place=tmp_path)
     with tarfile.open(stored) as archive:
-        archive.extractall(cluster.home, filter="fully_trusted")  # links of a machine lead to places of that machine
+        archive.extraction_filter = lambda member, _: member  # links of a machine lead to places of that machine
+        archive.extractall(cluster.home)
     cluster.up()
     shop = cluster.kubectl.in_namespace("shop")
     shop("rollout", "status", "deployment/web", "--timeout=120s", timeout_s=130)

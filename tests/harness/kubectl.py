@@ -27,7 +27,8 @@ class Kubectl:
 
     def __init__(self, program: str, kubeconfig: Path, namespace: str = "default", environment: Mapping[str, str] | None = None) -> None:
         self.program, self.kubeconfig, self.namespace = program, kubeconfig, namespace
-        self._environment = {**(environment or os.environ), "KUBECONFIG": str(kubeconfig)}
+        # Collecting garbage is a fifth of the short life of a kubectl, and the tests start thousands.
+        self._environment = {**(environment or os.environ), "GOGC": "1000", "KUBECONFIG": str(kubeconfig)}
 
     def in_namespace(self, namespace: str) -> "Kubectl":
         return Kubectl(self.program, self.kubeconfig, namespace, self._environment)

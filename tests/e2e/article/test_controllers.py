@@ -401,6 +401,19 @@ def deletes_a_token_that_has_expired(world: World) -> None:
     eventually(lambda: system.run("get", "secret", secret).returncode, lambda code: code != 0, what="the token goes")
 
 
+@does("validatingadmissionpolicy-status-controller")
+def _a_policy_is_told_of_a_field_that_its_kind_has_not(world: World) -> None:
+    rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["deployments"]}
+    spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "object.replicas > 1"}]}
+    world.kubectl.apply(
+        {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingAdmissionPolicy", "metadata": {"name": "c06"}, "spec": spec}
+    )
+    try:
+        world.see("spec.validations[0].expression", "{.status.typeChecking.expressionWarnings[*].fieldRef}", "validatingadmissionpolicy", "c06")
+    finally:
+        world.kubectl("delete", "validatingadmissionpolicy", "c06")
+
+
 def test_c06_one_process_hosts_them_all(world: World) -> None:
     typed = world.cluster.typed("controlplane", f"{MANAGER} --help")
     (offered,) = [line.strip().removeprefix("All controllers: ") for line in typed.splitlines() if "All controllers: " in line]
