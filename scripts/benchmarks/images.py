@@ -31,6 +31,8 @@ LAYER_SHARES = (0.4, 0.25, 0.2, 0.1, 0.04, 0.01)
 FILE_BYTES_MAX = 8 << 20
 GZIP_LEVEL = 1  # the image is made anew for each run
 TOOLS_RATIO_MAX, CONTAINERD_RATIO_MAX, START_MS_MORE_MAX, MEMORY_MB_MAX = 0.8, 1.2, 50.0, 80.0
+EXEC_MS_MAX = 10.0
+LINUX = {"security_context": {"namespace_options": {"network": cri.NODE, "pid": cri.CONTAINER}}}
 
 
 def call(*words: object) -> str:
@@ -38,14 +40,16 @@ def call(*words: object) -> str:
 
 
 def layers(packed_bytes: int) -> list[bytes]:
-    """The first has /usr/bin/true and its libraries."""
+    """The first has /usr/bin/true, sleep and their libraries."""
     found = (os.path.join(folder, name) for top in ("/usr/lib", "/usr/share") for folder, _, names in os.walk(top) for name in names)
     files = (path for path in sorted(found, key=lambda path: zlib.crc32(os.fsencode(os.path.dirname(path)))) if not os.path.islink(path))
     made = []
     for share in LAYER_SHARES:
         written, packer, packed = io.BytesIO(), zlib.compressobj(GZIP_LEVEL), 0
         with tarfile.open(fileobj=written, mode="w", dereference=True, format=tarfile.GNU_FORMAT) as archive:
-            for path in () if made else ("/usr/bin/true", *(word for word in call("ldd", "/usr/bin/true").split() if word[0] == "/")):
+            for path in (
+                () if made else ("/usr/bin/true", "/usr/bin/sleep", *(word for word in call("ldd", "/usr/bin/true").split() if word[0] == "/"))
+            ):
                 archive.add(path)
             while packed < share * packed_bytes and (path := next(files, "")):
                 if os.path.isfile(path) and os.path.getsize(path) <= FILE_BYTES_MAX:
@@ -70,6 +74,8 @@ class Runtime:
         channel = grpc.insecure_channel(f"unix:///proc/{status['machines'][0]['pid']}/root/run/containerd/containerd.sock")
         self._images, self._runtime = services.Stub(channel, services.IMAGE_SERVICE), services.Stub(channel, services.RUNTIME_SERVICE)
         self._runtime.Version(cri.VersionRequest(), wait_for_ready=True, timeout=60)
+        pod = {"metadata": {"name": "bench", "uid": "bench", "namespace": "bench"}, "linux": LINUX}
+        self._pod = self._runtime.RunPodSandbox(cri.RunPodSandboxRequest(config=pod)).pod_sandbox_id
 
     def pull_s(self, name: str) -> float:
         self._images.RemoveImage(cri.RemoveImageRequest(image={"image": name}))
@@ -79,19 +85,26 @@ class Runtime:
 
     def starts_s(self, name: str) -> Iterator[float]:
         """From nothing to the container's end, as with `runc run`."""
-        linux = {"security_context": {"namespace_options": {"network": cri.NODE, "pid": cri.CONTAINER}}}
-        pod = self._runtime.RunPodSandbox(
-            cri.RunPodSandboxRequest(config={"metadata": {"name": "bench", "uid": "bench", "namespace": "bench"}, "linux": linux})
-        )
         while True:
             started = time.monotonic()
-            config = {"metadata": {"name": "true"}, "image": {"image": name}, "linux": linux}
-            made = self._runtime.CreateContainer(cri.CreateContainerRequest(pod_sandbox_id=pod.pod_sandbox_id, config=config)).container_id
+            config = {"metadata": {"name": "true"}, "image": {"image": name}, "linux": LINUX}
+            made = self._runtime.CreateContainer(cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)).container_id
             self._runtime.StartContainer(cri.StartContainerRequest(container_id=made))
             while not (status := self._runtime.ContainerStatus(cri.ContainerStatusRequest(container_id=made)).status).finished_at:
                 time.sleep(0.001)
             assert status.exit_code == 0, status
             self._runtime.RemoveContainer(cri.RemoveContainerRequest(container_id=made))
+            yield time.monotonic() - started
+
+    def execs_s(self, name: str) -> Iterator[float]:
+        """Of `true` in a container that runs, as an exec probe is."""
+        config = {"metadata": {"name": "sleep"}, "image": {"image": name}, "command": ["/usr/bin/sleep", "600"], "linux": LINUX}
+        made = self._runtime.CreateContainer(cri.CreateContainerRequest(pod_sandbox_id=self._pod, config=config)).container_id
+        self._runtime.StartContainer(cri.StartContainerRequest(container_id=made))
+        while True:
+            started = time.monotonic()
+            answer = self._runtime.ExecSync(cri.ExecSyncRequest(container_id=made, cmd=["/usr/bin/true"]))
+            assert answer.exit_code == 0, answer
             yield time.monotonic() - started
 
     def _memory_mb(self) -> float:
@@ -184,6 +197,7 @@ def measure(quick: bool) -> bool:
             row(
                 "a container's whole life; runc", f"{start * 1e3:.0f} ms", f"{runc * 1e3:.0f} ms", (start - runc) * 1e3, " ms more", START_MS_MORE_MAX
             ),
+            row("an exec", "", "", medians(33 * rounds, runtime.execs_s(six).__next__)[0] * 1e3, " ms", EXEC_MS_MAX),
             row(f"memory above idle, a layer of {layer_mb:,} MB", "", "", runtime.pull_mb(big), " MB", MEMORY_MB_MAX),
         ]
     return all(met)
