@@ -39,7 +39,7 @@ def put(key: bytes, value: bytes = b"v") -> pb.RequestOp:
     return pb.RequestOp(request_put=pb.PutRequest(key=key, value=value))
 
 
-REFUSED = [
+IMPOSSIBLE = [
     ("KV/Put", pb.PutRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/Range", pb.RangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
     ("KV/DeleteRange", pb.DeleteRangeRequest(), Code.INVALID_ARGUMENT, "etcdserver: key is not provided"),
@@ -64,7 +64,7 @@ async def test_requests_that_cannot_be_are_refused_in_upstreams_words(member: Me
         for _ in range(3):
             revision = (await calls.put(b"compacted", b"1")).header.revision
         await calls.compact(revision)
-        for method, request, code, text in REFUSED:
+        for method, request, code, text in IMPOSSIBLE:
             with pytest.raises(CallError) as caught:
                 await calls.raw(method, request.SerializeToString())
             assert (caught.value.code(), caught.value.details()) == (code, text), method

@@ -28,7 +28,7 @@ def test_a_feature_is_off_in_the_alpha_releases_of_its_minor_and_on_from_the_fir
             monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", release)
             with apiserver.running(tmp_path / release, flags, etcd) as server:
                 kubectl = Kubectl(judges.find("kubectl") or "", server.kubeconfig)
-                name = release.partition("-")[2]
+                name = release.partition("-")[2].replace(".", "-")
                 kubectl.apply({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": SPEC})
                 kept[name] = kubectl.json("get", "statefulset", name)["spec"]["updateStrategy"]["rollingUpdate"]
                 if not flags:
@@ -37,7 +37,7 @@ def test_a_feature_is_off_in_the_alpha_releases_of_its_minor_and_on_from_the_fir
                 said = kubectl.refused("get", "--raw", WATCH_LIST)
                 assert "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled" in said
                 assert 'kubernetes_feature_enabled{name="WatchList",stage="BETA"} 0\n' in kubectl("get", "--raw", "/metrics")
-    assert kept == {"alpha.3": {"partition": 0}, "beta.0": {"partition": 0, "maxUnavailable": 2}}
+    assert kept == {"alpha-3": {"partition": 0}, "beta-0": {"partition": 0, "maxUnavailable": 2}}
 
 
 @pytest.mark.parametrize("program", ["kube_apiserver", "kube_controller_manager", "kube_scheduler", "kubelet", "kube_proxy"])

@@ -40,6 +40,7 @@ def session() -> Iterator[Session]:
     directory = Path(tempfile.mkdtemp(prefix="kubette-docs-"))
     environment = {**os.environ, "HOME": str(directory), "KUBETTE_HOME": str(directory / "home"), "KUBECONFIG": str(directory / "kubeconfig")}
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
+    environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))  # the judges are there; without a network each would be waited for
     session = Session(environment, ("unshare", "--net"))
     session.run("ip link set lo up")
     try:

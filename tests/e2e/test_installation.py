@@ -63,7 +63,8 @@ def test_a_wheel_with_the_oldest_dependencies_starts_a_cluster(installed: Cluste
     bounds = subprocess.run([sys.executable, CHECKOUT / "scripts/lower-bounds"], stdout=subprocess.PIPE, text=True, check=True).stdout
     (place / "bounds.txt").write_text(bounds)
     (wheel,) = place.glob("kubette-*.whl")
-    pip(place, "install", "--quiet", f"--constraint={place / 'bounds.txt'}", str(wheel))
+    # Compiling every module of every library takes longer than all the rest; a cluster imports a tenth of them.
+    pip(place, "install", "--quiet", "--no-compile", f"--constraint={place / 'bounds.txt'}", str(wheel))
     programs = {path.name for path in (place / "venv/bin").iterdir()}
     assert not programs & {"systemctl", "journalctl", "service", "etcd", "kubelet", "containerd"}  # they would hide the host's
     installed.program, installed.kubectl_program = str(place / "venv/bin/kubette"), str(place / "venv/bin/kubectl")

@@ -57,7 +57,7 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
         else:
             shutil.copy(source, checkout / part)
     subprocess.run(["chown", "-R", f"{USER}:", str(home)], check=True)
-    environment = ["env", "-C", str(home), "-u", "VIRTUAL_ENV", f"HOME={home}", f"USER={USER}"]
+    environment = ["env", "-C", str(home), "-u", "VIRTUAL_ENV", f"HOME={home}", f"USER={USER}", "KUBETTE_PIP_ARGS=--no-compile"]
     cluster = new_cluster(
         "rootless",
         place=home,
