@@ -67,8 +67,12 @@ def test_openssl_and_kubeadm_say_the_same_of_certificates(cluster: Cluster, styl
 @pytest.mark.style("kubeadm")
 def test_phases_that_write_into_the_cluster_may_be_run_again(cluster: Cluster, style: str) -> None:
     """What is there is replaced, whoever else has written to it meanwhile; a reader may go away."""
+    system = cluster.kubectl.in_namespace("kube-system")
+    of_kubelets = system.jsonpath("{.data}", "configmap", "kubelet-config")
     for phase in ("upload-config all", "mark-control-plane", "bootstrap-token", "addon all"):
         cluster.typed("controlplane", f"kubeadm init phase {phase}")
+    # Without --config the defaults were uploaded: a node that joins later would be under DiskPressure wherever the host's disk is nearly full.
+    system("patch", "configmap", "kubelet-config", "--type=merge", "-p", f'{{"data": {of_kubelets}}}')
     assert "Error" not in cluster.typed("controlplane", "kubeadm upgrade apply --dry-run --yes $(kubeadm version -o short) | head -n 12")
 
 
