@@ -6,15 +6,18 @@ pyroute2 can do this too, for 15 MB resident in processes that live as long as t
 one is, so for an ordinary user too.
 """
 
+import errno
 import os
 import socket
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 _NETLINK_NETFILTER, _NFNL_SUBSYS_NFTABLES = 12, 10
-_BATCH_BEGIN, _BATCH_END, _NLMSG_ERROR = 16, 17, 2
+_BATCH_BEGIN, _BATCH_END, _NLMSG_ERROR, _NLMSG_DONE = 16, 17, 2, 3
 _NEWTABLE, _DELTABLE, _NEWCHAIN, _DELCHAIN, _NEWRULE, _DELRULE, _NEWSET, _DELSET, _NEWSETELEM, _DELSETELEM = 0, 2, 3, 5, 6, 8, 9, 11, 12, 14
-_REQUEST, _ACK, _CREATE, _APPEND = 1, 4, 0x400, 0x800
+_GETRULE, _GETSETELEM = 7, 13
+_REQUEST, _ACK, _DUMP, _CREATE, _APPEND = 1, 4, 0x300, 0x400, 0x800
 _NESTED = 0x8000
 _SET_INTERVAL, _SET_MAP, _SET_TIMEOUT, _SET_FROM_PACKETS, _ELEMENT_IS_END = 4, 8, 16, 32, 1
 _TYPE_ADDRESS, _TYPE_PROTOCOL, _TYPE_PORT = 7, 12, 13  # nft's names for keys: shown by the program, of no meaning to the kernel
@@ -25,6 +28,7 @@ _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
 
+BRIDGE = 7  # NFPROTO_BRIDGE: a table of this family sees frames as they pass a bridge
 ACCEPT, DROP, RETURN = 1, 0, -5
 _JUMP = -3
 PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING = range(5)
@@ -69,6 +73,15 @@ def _expression(name: str, *attributes: bytes) -> Expression:
 
 def _payload(base: int, offset: int, length: int, register: int = _REGISTER) -> Expression:
     return _expression("payload", _number(1, register), _number(2, base), _number(3, offset), _number(4, length))
+
+
+def frame_type() -> Expression:
+    """In a table of a bridge: what the frame carries."""
+    return _payload(0, 12, 2)
+
+
+def frame_source() -> Expression:
+    return _payload(0, 6, 6)
 
 
 def source() -> Expression:
@@ -279,8 +292,8 @@ def intrudes_on_loopback() -> Expression:
 class Batch:
     """Changes to one table that the kernel makes together, or not at all. What is referred to must have been made before."""
 
-    def __init__(self, table: str) -> None:
-        self._table = table
+    def __init__(self, table: str, family: int = socket.AF_INET) -> None:
+        self._table, self._family = table, family
         self._messages: list[tuple[int, int, bytes]] = []
 
     def _add(self, kind: int, flags: int, *attributes: bytes) -> None:
@@ -362,13 +375,12 @@ class Batch:
         parts = [_message(_BATCH_BEGIN, _REQUEST, 0, b"", resource=_NFNL_SUBSYS_NFTABLES)]
         for number, (kind, flags, body) in enumerate(self._messages, 1):
             acknowledge = _ACK if number == len(self._messages) else 0
-            parts.append(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body))
+            parts.append(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body, family=self._family))
         parts.append(_message(_BATCH_END, _REQUEST, len(parts), b"", resource=_NFNL_SUBSYS_NFTABLES))
         _exchange(b"".join(parts), len(self._messages), f"write the packet filter's table {self._table}")
 
 
-def _message(kind: int, flags: int, sequence: int, body: bytes, resource: int = 0) -> bytes:
-    family = socket.AF_UNSPEC if resource else socket.AF_INET
+def _message(kind: int, flags: int, sequence: int, body: bytes, resource: int = 0, family: int = socket.AF_UNSPEC) -> bytes:
     return struct.pack("=IHHII", 20 + len(body), kind, flags, sequence, 0) + struct.pack("!BBH", family, 0, resource) + body
 
 
@@ -390,6 +402,75 @@ def _exchange(data: bytes, last: int, what: str) -> None:
                     answer = answer[(length + 3) & ~3 :]
         except OSError as error:
             raise OSError(error.errno, f"cannot {what}: {(error.strerror or str(error)).lower()}") from None
+
+
+# -- reading
+
+
+class Leads(NamedTuple):
+    """Where a chain's rules may send a packet, whatever their conditions."""
+
+    chains: set[str]
+    maps: set[str]
+    destinations: set[tuple[str, int]]  # of `lead_to`
+
+
+def read_chains(table: str) -> dict[str, Leads]:
+    """Of those that have rules; none if there is no such table. Raises OSError."""
+    chains: dict[str, Leads] = {}
+    for rule in map(dict, _dump(_GETRULE, _text(1, table))):
+        leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
+        registers: dict[bytes, bytes] = {}
+        for expression in (dict(_parts(each)) for _, each in _parts(rule.get(4, b""))):
+            kind, fields = _name(expression[1]), dict(_parts(expression.get(2, b"")))
+            if kind == "immediate":
+                registers[fields[1]] = dict(_parts(fields[2])).get(1, b"")
+                leads.chains.update(_jumps(fields[2]))
+            elif kind == "lookup" and 3 in fields:
+                leads.maps.add(_name(fields[1]))
+            elif kind == "nat" and len(address := registers.get(fields.get(3, b""), b"")) == 4:
+                leads.destinations.add((socket.inet_ntoa(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2])))
+    return chains
+
+
+def read_jumps(table: str, name: str) -> dict[bytes, str]:
+    """A map of verdicts: for each key the chain that it leads to. Raises OSError."""
+    messages = map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, name)))
+    elements = (dict(_parts(each)) for message in messages for _, each in _parts(message.get(3, b"")))
+    return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
+
+
+def _jumps(data: bytes) -> list[str]:
+    return [_name(value) for kind, value in _parts(dict(_parts(data)).get(2, b"")) if kind == 2]
+
+
+def _name(value: bytes) -> str:
+    return value.rstrip(b"\0").decode(errors="replace")
+
+
+def _parts(data: bytes) -> list[tuple[int, bytes]]:
+    parts, at = [], 0
+    while at + 4 <= len(data):
+        length, kind = struct.unpack_from("=HH", data, at)
+        parts.append((kind & ~_NESTED, data[at + 4 : at + length]))
+        at += max((length + 3) & ~3, 4)
+    return parts
+
+
+def _dump(kind: int, body: bytes) -> Iterator[list[tuple[int, bytes]]]:
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER) as netlink:
+        netlink.settimeout(_TIMEOUT_S)
+        netlink.send(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | _DUMP, 1, body, family=socket.AF_INET))
+        while True:
+            answer = netlink.recv(1 << 16)
+            while len(answer) >= 20:
+                length, said, _, _, _, code = struct.unpack_from("=IHHIIi", answer)
+                if said in (_NLMSG_ERROR, _NLMSG_DONE):
+                    if code not in (0, -errno.ENOENT):
+                        raise OSError(-code, os.strerror(-code))
+                    return
+                yield _parts(answer[20:length])
+                answer = answer[(length + 3) & ~3 :]
 
 
 def refusal() -> str:
