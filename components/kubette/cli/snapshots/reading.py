@@ -15,7 +15,7 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
     command = manifests.commands(files, {}).get("etcd")
     if command is None:
         raise CommandError(f'machine "{machine}" has no etcd: neither {MANIFESTS}/etcd.yaml nor an etcd.service')
-    flags = _flags(command)
+    flags = flags_of(command)
     if lacking := next((name for name in ("name", "data-dir", "initial-advertise-peer-urls") if not flags.get(name)), ""):
         raise CommandError(f'etcd of machine "{machine}" is started without --{lacking}: where it is, and who, cannot be known')
     if flags.get("wal-dir"):
@@ -30,7 +30,7 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
     )
 
 
-def _flags(command: Sequence[str]) -> dict[str, str]:
+def flags_of(command: Sequence[str]) -> dict[str, str]:
     """`--name value` and `--name=value`."""
     found: dict[str, str] = {}
     last = ""

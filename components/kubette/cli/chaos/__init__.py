@@ -1,0 +1,66 @@
+"""`kubette chaos`: faults as commands.
+
+`request` is their grammar and `api` their door for Python; both lead to the `keeper`, which injects each fault from outside the components, proves the
+hit, writes the `journal` and heals. The kinds are in `*_faults`; `plan` and `storm` say which come when.
+"""
+
+import datetime
+import json
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from kubette.cli import common_flags
+from kubette.cli.chaos import request
+from kubette.component_base.flags import FlagError, FlagSet
+
+
+def flags() -> FlagSet:
+    return request.flags()
+
+
+def parse(words: Sequence[str]) -> Any:
+    return request.parse_options(words)
+
+
+def run(options: Any) -> int:
+    from kubette.cli.chaos import api, journal
+    from kubette.machines import layout, spec
+
+    spec.check_name(options.name)
+    if options.verb in request.FAULTS:
+        request.parse(options.words)  # a mistake in the line needs no cluster to be told
+    chaos = api.Chaos(layout.of(options.name))
+    chaos.place.load()
+    if options.verb == "list":
+        common_flags.arguments(options, request.usage("list"), 0, 0)
+        _list(journal.read(chaos.place) if options.all else chaos.in_force(), options)
+    elif options.verb == "heal":
+        if odd := [word for word in options.args if not (word.isascii() and word.isdecimal() and len(word) < 10)]:
+            raise FlagError(f'invalid ID "{odd[0]}": kubette chaos list shows the numbers of the faults')
+        healed = chaos.heal([int(word) for word in options.args] or None)
+        _tell(healed, options)
+        if not healed and not options.output:
+            print("Nothing to heal.")
+    else:
+        _tell(chaos.records_of(options.words), options)
+    return 0
+
+
+def _tell(records: Iterable[dict[str, Any]], options: Any) -> None:
+    for record in records:
+        print(json.dumps(record) if options.output else f"fault {record['id']} {record['event']}: {record['proof']}", flush=True)
+
+
+def _list(records: Sequence[dict[str, Any]], options: Any) -> None:
+    from kubette.cli.status import table
+
+    if options.output:
+        print(json.dumps(records, indent=2))
+    elif not records:
+        print("No faults." if options.all else "No faults in force.")
+    else:
+        rows = [("ID", "TIME", "EVENT", "COMMAND", "PROOF")]
+        for record in records:
+            time = f"{datetime.datetime.fromtimestamp(record['time']):%H:%M:%S}"
+            rows.append((str(record["id"]), time, record["event"], record["command"].removeprefix("kubette chaos "), record["proof"]))
+        print(table(rows))

@@ -1,0 +1,60 @@
+"""`chaos/journal.jsonl` in a cluster's folder: a line for every fault that hit, and one for its healing.
+
+A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and `proof`. `boot` tells one run of the
+cluster from the next, and `memo` is what healing needs to know. Only the keeper writes.
+"""
+
+import json
+from pathlib import Path
+from typing import Any
+
+from kubette.cli.chaos import targets
+from kubette.machines import client, layout
+
+Record = dict[str, Any]
+HIT, HEALED = "hit", "healed"
+
+
+def folder(place: layout.Layout) -> Path:
+    return place.root / "chaos"
+
+
+def path(place: layout.Layout) -> Path:
+    return folder(place) / "journal.jsonl"
+
+
+def read(place: layout.Layout) -> list[Record]:
+    """Oldest first; without a line that a full disk or a kill has torn."""
+    try:
+        lines = path(place).read_bytes().splitlines()
+    except FileNotFoundError:
+        return []
+    records = []
+    for line in lines:
+        try:
+            record = json.loads(line)
+        except ValueError:
+            continue
+        if isinstance(record, dict) and {"id", "event"} <= record.keys():
+            records.append(record)
+    return records
+
+
+def boot_of(supervisor_pid: int) -> str:
+    return f"{supervisor_pid}:{targets.started_at(supervisor_pid)}"
+
+
+def in_force(place: layout.Layout) -> list[Record]:
+    """The hits that are not healed. No fault outlasts its cluster's power."""
+    records = read(place)
+    healed = {record["id"] for record in records if record["event"] == HEALED}
+    unhealed = [record for record in records if record["id"] not in healed]
+    if not unhealed or not place.is_running():
+        return []
+    with client.Control(place) as control:
+        boot = boot_of(control.status()["pid"])
+    return [record for record in unhealed if record.get("boot") == boot]
+
+
+def keeper_socket(place: layout.Layout) -> Path:
+    return folder(place) / "keeper.sock"
