@@ -20,7 +20,7 @@ from kubette.component_base import config_file, shipped_files
 from kubette.component_base.config_shape import ShapeError
 from kubette.kubeadm import cluster_api, kubeconfigs, pki
 from kubette.kubeadm.config import ConfigError
-from kubette.machines import client, layout, spec
+from kubette.machines import client, clocks, layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -92,7 +92,8 @@ def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_w
     # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
     (key,) = pki.new_keys(1, "ECDSA-P256")
-    ca, pair = pki.pem(authority.certificate), (pki.pem(pki.sign(leaf, key, authority, datetime.datetime.now(datetime.UTC))), pki.key_pem(key))
+    now = datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
+    ca, pair = pki.pem(authority.certificate), (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
     made.add(f"{_FOLDER}/config.yaml", config)
     made.add(f"{_FOLDER}/ca.crt", ca)
     made.add_pair(f"{_FOLDER}/tls", pair)

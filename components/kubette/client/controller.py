@@ -16,6 +16,7 @@ from kubette.client.store import key_of
 from kubette.client.transport import TransportError
 from kubette.client.workqueue import DEFAULT_BACKOFF, WorkQueue
 from kubette.component_base import logs
+from kubette.stdx import cluster_time
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
@@ -39,7 +40,10 @@ Reconcile = Callable[[str], Awaitable[Result | None]]
 
 
 class Controller:
-    """Owns a queue and the tasks that empty it. `run` waits for the caches, then works until cancelled."""
+    """Owns a queue and the tasks that empty it. `run` waits for the caches, then works until cancelled.
+
+    With `on_cluster_time`, back-off and `requeue_after_s` follow the cluster's clock.
+    """
 
     def __init__(
         self,
@@ -50,12 +54,15 @@ class Controller:
         backoff: Backoff = DEFAULT_BACKOFF,
         clock: Clock = SYSTEM_CLOCK,
         metrics: QueueMetrics | None = None,
+        on_cluster_time: bool = False,
     ) -> None:
         self.name = name
         self._reconcile = reconcile
         self._caches = list(caches)
         self._workers = workers
         self._clock = clock
+        self._queue_clock = cluster_time.ClusterClock(clock) if on_cluster_time else clock
+        self._timeout = cluster_time.timeout if on_cluster_time else asyncio.timeout
         self.queue = WorkQueue(backoff)
         self._wake = asyncio.Event()
         self._active = 0
@@ -82,7 +89,7 @@ class Controller:
         self.enqueue_key(key_of(obj))
 
     def enqueue_after(self, key: str, delay_s: float) -> None:
-        self.queue.add_after(key, delay_s, self._clock.monotonic())
+        self.queue.add_after(key, delay_s, self._queue_clock.monotonic())
         self._wake.set()
 
     def statistics(self) -> dict[str, int]:
@@ -96,7 +103,7 @@ class Controller:
         async with Scope() as scope:
             while True:
                 self._wake.clear()
-                self.queue.advance(self._clock.monotonic())
+                self.queue.advance(self._queue_clock.monotonic())
                 while self._active < self._workers and (key := self.queue.get_nowait()) is not None:
                     self._active += 1
                     scope.start(self._process(key), f"{self.name} {key}")
@@ -108,7 +115,7 @@ class Controller:
             await self._wake.wait()
             return
         try:
-            async with asyncio.timeout(max(0.0, due - self._clock.monotonic())):
+            async with self._timeout(max(0.0, due - self._queue_clock.monotonic())):
                 await self._wake.wait()
         except TimeoutError:
             pass
@@ -123,13 +130,13 @@ class Controller:
             self._counts["error"] += 1
             if self._metrics is not None:
                 self._metrics.retries.inc(self.name)
-            delay_s = self.queue.add_rate_limited(key, self._clock.monotonic())
+            delay_s = self.queue.add_rate_limited(key, self._queue_clock.monotonic())
             self._report(key, error, delay_s)
         else:
             self._counts["success"] += 1
             self.queue.forget(key)
             if result is not None and result.requeue_after_s is not None:
-                self.queue.add_after(key, result.requeue_after_s, self._clock.monotonic())
+                self.queue.add_after(key, result.requeue_after_s, self._queue_clock.monotonic())
         finally:
             del self._begun[key]
             if self._metrics is not None:

@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 from kubette.component_base import flags, logs, version
+from kubette.stdx import cluster_time
 
 log = logs.logger(__name__)
 
@@ -74,10 +75,10 @@ def run(
 
 
 def run_loop(work: Any) -> Any:
-    """asyncio.run on uvloop."""
+    """asyncio.run on uvloop, with an ear for the cluster's clock."""
     import uvloop
 
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner, cluster_time.followed(runner.get_loop()):
         return runner.run(work)
 
 

@@ -12,8 +12,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from kubette.component_base import tls
 from kubette.stdx import descriptors
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.clock import utc_now
 
 YEAR = datetime.timedelta(days=365)
 
@@ -21,7 +22,7 @@ YEAR = datetime.timedelta(days=365)
 def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
     """(certificate, key) as PEM text for these names and addresses; the first names it."""
     key = ec.generate_private_key(ec.SECP256R1())
-    now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.wall(), datetime.UTC)
+    now = utc_now()
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"{hosts[0]}@{int(now.timestamp())}")])
     names: list[x509.GeneralName] = []
     for host in dict.fromkeys(hosts):
@@ -48,7 +49,7 @@ def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
 
 def server_context(bind_address: str) -> ssl.SSLContext:
     """A server's context with a fresh certificate; the key never touches a disk."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context = tls.Context(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     host = socket.gethostname() if bind_address in ("", "0.0.0.0", "::") else bind_address
     fd = descriptors.memory_file("serving-certificate")

@@ -5,11 +5,50 @@ import re
 import ssl
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
 
-from kubette.component_base import tls_names
+from kubette.component_base import tls_names, tls_words
 from kubette.component_base.run import StartupError
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.clock_setting import UNSET
 
 NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard library does not name
+
+
+class Connection(ssl.SSLObject):
+    """OpenSSL judges a certificate's dates by the kernel's clock. Where the machine's is another, they are judged here, right after the handshake."""
+
+    judges_dates = False
+
+    def do_handshake(self) -> None:
+        super().do_handshake()
+        if not self.judges_dates:
+            return
+        now = SYSTEM_CLOCK.wall()
+        # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
+        for certificate in self._sslobj.get_verified_chain() or ():  # type: ignore[attr-defined]
+            begin, end = (ssl.cert_time_to_seconds(certificate.get_info()[limit]) for limit in ("notBefore", "notAfter"))
+            if not begin <= now <= end:
+                raise tls_words.out_of_date(now, begin, end)
+
+
+class Context(ssl.SSLContext):
+    """Its connections in the event loop follow the cluster's clock."""
+
+    sslobject_class = Connection
+
+    def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
+        if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:
+            return super().wrap_bio(*args, **kwargs)
+        flags = self.verify_flags
+        self.verify_flags |= NO_CHECK_TIME  # a connection takes a copy of the flags
+        try:
+            connection = super().wrap_bio(*args, **kwargs)
+        finally:
+            self.verify_flags = flags
+        assert isinstance(connection, Connection), "a context's sslobject_class has to be a tls.Connection"
+        connection.judges_dates = True
+        return connection
 
 
 def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
@@ -58,7 +97,7 @@ def server_context(
     cert_file: str, key_file: str, client_ca_file: str = "", require_client: bool = False, *, min_version: str = "", cipher_suites: Iterable[str] = ()
 ) -> ssl.SSLContext:
     """A server's context; with `client_ca_file` a client's certificate is verified if it sends one (or must send one). The last two by Go's names."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context = Context(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3 if min_version == "VersionTLS13" else ssl.TLSVersion.TLSv1_2
     if ciphers := tls_names.openssl_ciphers(cipher_suites):
         context.set_ciphers(ciphers)
@@ -81,7 +120,7 @@ def trusting(ca_file: str = "") -> ssl.SSLContext:
 
 def client_context(ca_file: str = "", cert_file: str = "", key_file: str = "", verify: bool = True, ca_data: str = "") -> ssl.SSLContext:
     """A client's context. `ca_data` is PEM text; without any CA the system's are used."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = Context(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if not verify:
         context.check_hostname = False

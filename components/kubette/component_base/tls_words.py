@@ -1,6 +1,7 @@
 """Why a TLS handshake failed, in the words of Go's crypto/tls and crypto/x509."""
 
 import ssl
+import time
 
 # OpenSSL's reasons. An alert is what the other side said of us.
 _HANDSHAKE_FAILURES = {
@@ -15,6 +16,7 @@ _HANDSHAKE_FAILURES = {
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "remote error: tls: expired certificate",
     "SSLV3_ALERT_CERTIFICATE_UNKNOWN": "remote error: tls: unknown certificate",
 }
+_NOT_OPENSSLS = -1
 # X509_V_ERR_… of the other side's certificate.
 _VERIFY_FAILURES = {
     2: "x509: certificate signed by unknown authority",
@@ -26,6 +28,16 @@ _VERIFY_FAILURES = {
     21: "x509: certificate signed by unknown authority",
     26: "x509: certificate specifies an incompatible key usage",
 }
+
+
+def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerificationError:
+    """The refusal of a certificate that holds from `begin` to `end`."""
+    side, limit = ("before", begin) if now < begin else ("after", end)
+    current, passed = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment)) for moment in (now, limit))
+    text = f"certificate has expired or is not yet valid: current time {current} is {side} {passed}"
+    error = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text)
+    error.verify_code, error.verify_message, error.reason = _NOT_OPENSSLS, text, "CERTIFICATE_VERIFY_FAILED"
+    return error
 
 
 def handshake_failure(error: ssl.SSLError) -> str:

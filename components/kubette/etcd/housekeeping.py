@@ -16,6 +16,7 @@ async def run(server: Server, watch: Watch, election_s: float) -> None:
         server.proposals.expire()
         server.reads.retry(bool(server.lead))
         server.leases.expire_v2()
+        server.leases.follow_cluster_clock()
         server.snapshots.follow_downgrade()
         watch.answer_progress()
         now = server.clock.monotonic()

@@ -92,7 +92,7 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
 def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
     """Who may not call this member is not called either, as upstream has it: he would get in by the other door."""
 
-    class Checked(ssl.SSLObject):
+    class Checked(tls.Connection):
         def do_handshake(self) -> None:
             super().do_handshake()
             if reason := peer_identity.refusal(self.getpeercert() or {}, (), files.allowed_cns, files.allowed_hostnames, ()):
@@ -201,7 +201,7 @@ async def _names_of(address: str) -> list[str]:
 def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
     """Log handshakes that fail: the event loop drops such a connection without a word. (Whose it was the loop does not tell either.)"""
 
-    class Told(ssl.SSLObject):
+    class Told(tls.Connection):
         def do_handshake(self) -> None:
             try:
                 super().do_handshake()

@@ -16,7 +16,7 @@ from kubette.component_base import logs, programs
 from kubette.init import cgroup, control, manager, notify, spawn
 from kubette.init.journal import DIRECTORY, Journal
 from kubette.init.loader import Loader, search_path
-from kubette.stdx import tasks
+from kubette.stdx import cluster_time, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -45,7 +45,8 @@ def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: 
     if os.getpid() != 1:
         print("kubette-init: this is PID 1 of a machine and cannot run as an ordinary process", file=sys.stderr)
         return 1
-    return asyncio.run(_run(ready))
+    with asyncio.Runner() as runner, cluster_time.followed(runner.get_loop()):
+        return runner.run(_run(ready))
 
 
 async def _run(ready: Callable[[], None]) -> int:

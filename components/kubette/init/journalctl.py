@@ -15,7 +15,7 @@ from pathlib import Path
 from kubette.init import bus, catalog, journal, journal_text, unit_file
 from kubette.init.journal_text import Filter, Record
 from kubette.init.systemctl_options import mangle
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.clock import SYSTEM_CLOCK, utc_now
 
 _DEFAULT_FOLLOW_LINES = 10
 # name → (takes a value, attribute); a value written `?` is optional and must be attached or follow as a word that is not an option.
@@ -247,7 +247,7 @@ def _count(options: dict[str, list[str]], follow: bool) -> int | None:
 
 
 def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -> Filter:
-    now = datetime.datetime.now().astimezone()
+    now = utc_now().astimezone()
     spans = unit_file.TIME_UNITS_S
     fields = []
     for match in matches:

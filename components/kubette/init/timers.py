@@ -3,7 +3,6 @@
 The last time is kept as the date of a file, as systemd does it, so that a persistent timer knows what it has missed.
 """
 
-import asyncio
 import os
 import random
 from collections.abc import Callable
@@ -11,6 +10,7 @@ from pathlib import Path
 
 from kubette.init import timer_spec
 from kubette.init.timer_spec import Past, TimerSpec
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 STAMPS = "/var/lib/systemd/timers"
@@ -35,7 +35,7 @@ class Timer:
         self.last = self._read_stamp() if spec.is_persistent else 0.0
         self._clock, self._booted, self._trigger, self._times_of_unit = clock, booted, trigger, times_of_unit
         self._started = 0.0
-        self._handle: asyncio.TimerHandle | None = None
+        self._handle: cluster_time.Alarm | None = None
 
     @property
     def sub_state(self) -> str:
@@ -74,7 +74,7 @@ class Timer:
     def _sleep(self) -> None:
         if self.next is not None:
             left = max(0.0, self.next - self._clock.wall())
-            self._handle = asyncio.get_running_loop().call_later(min(left, SLEEP_S_MAX), self._wake)
+            self._handle = cluster_time.Alarm(min(left, SLEEP_S_MAX), self._wake)
 
     def _wake(self) -> None:
         now = self._clock.wall()

@@ -15,6 +15,7 @@ from kubette.kube_controller_manager import config, controllers
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -71,7 +72,7 @@ async def _clients(stack: contextlib.AsyncExitStack, options: Any, client: Clien
 
     def client_of(account: str) -> Client:
         if account not in made:
-            made[account] = shared.with_tokens(ServiceAccountTokens(client, account, SYSTEM_CLOCK))
+            made[account] = shared.with_tokens(ServiceAccountTokens(client, account, ClusterClock(SYSTEM_CLOCK)))
         return made[account]
 
     return client_of

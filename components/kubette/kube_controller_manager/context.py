@@ -57,4 +57,4 @@ class Context:
     def controller(self, name: str, reconcile: Reconcile, caches: Iterable[Informer], workers: int = 5) -> Controller:
         if self._queues is None:
             self._queues = QueueMetrics(self.registry, self.clock.monotonic)
-        return Controller(name, reconcile, caches, workers, clock=self.clock, metrics=self._queues)
+        return Controller(name, reconcile, caches, workers, clock=self.clock, metrics=self._queues, on_cluster_time=True)

@@ -21,7 +21,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from kubette.component_base import flags, private_keys
 from kubette.kubeadm import config
 from kubette.kubeadm.config import Cluster, ConfigError, Local
-from kubette.stdx import files
+from kubette.stdx import cluster_time, files
 
 CA_VALIDITY = datetime.timedelta(days=3650)
 LEAF_VALIDITY = datetime.timedelta(days=365)
@@ -142,8 +142,8 @@ def new_authority(common_name: str, key: Key, now: datetime.datetime, validity: 
         .issuer_name(subject)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        # Five minutes back, so that a machine whose clock is a little behind accepts it.
-        .not_valid_before(now - datetime.timedelta(minutes=5))
+        # Five minutes back, so that a machine whose clock is a little behind accepts it; and the host, when the cluster's clock is ahead.
+        .not_valid_before(now - datetime.timedelta(minutes=5, seconds=cluster_time.lead_s()))
         .not_valid_after(now + validity)
         .add_extension(_key_usage(authority=True), critical=True)
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)

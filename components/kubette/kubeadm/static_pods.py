@@ -5,7 +5,6 @@ kubelet sees a whole manifest, and running the upgrade again goes on where it st
 """
 
 import asyncio
-import datetime
 import shutil
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -18,6 +17,7 @@ from kubette.kubeadm import cluster_state, config, expiration, manifests, pki, r
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.stdx import go_yaml
+from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.2
 _HASH = "kubernetes.io/config.hash"
@@ -42,7 +42,7 @@ class Run:
     timeout_s: float = 0.0
     check_etcd: Callable[[], Awaitable[None]] | None = None  # asked before etcd is touched
     replaced: list[str] = field(default_factory=list)
-    stamp: str = field(default_factory=lambda: datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%d-%H-%M-%S"))
+    stamp: str = field(default_factory=lambda: utc_now().strftime("%Y-%m-%d-%H-%M-%S"))
 
     def __post_init__(self) -> None:
         self.timeout_s = self.timeout_s or self.context.timeouts["upgradeManifests"]
@@ -258,5 +258,5 @@ def _renew(run: Run, names: tuple[str, ...]) -> None:
         if place.is_external(managed.authority):
             run.context.say(f"[upgrade/staticpods] External CA detected, {managed.name} certificate can't be renewed")
     usable = [managed for managed in chosen if not place.is_external(managed.authority)]
-    now = datetime.datetime.now(datetime.UTC)
+    now = utc_now()
     renewal.renew(place, usable, now, lambda _: None, pki.validities(run.context.cluster)[1], run.context.cluster.key_algorithm)

@@ -45,6 +45,7 @@ from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.control_groups import Tree
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
@@ -89,6 +90,7 @@ async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> 
 
 async def _run(settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack) -> None:
     release, clock, metrics = version.major_minor(), SYSTEM_CLOCK, Registry()
+    cluster_clock = ClusterClock(clock)
     settings.features.show(metrics)
     process_metrics.register_component(metrics)
     measures = cri.measures = Measures(metrics, clock.monotonic)
@@ -148,7 +150,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     )
     agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.changed, counter)
     pleg = Pleg(cri, clock, agent.changed, measures)
-    reporter = NodeAgent(settings, client, cri, recorder, clock, node, pleg.healthy, agent.wake_all)
+    reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
     files = FileSource(settings.static_pod_path, settings.node_name, clock, settings.file_check_frequency_s, agent.put_pod, agent.remove_pod)
     web = None
     if settings.static_pod_url:
@@ -161,13 +163,13 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         return (not settings.static_pod_path or files.has_synced) and all(source is None or source.has_synced for source in (web, api))
 
     mirrors = MirrorPods(client, pods, node.registered, sources_ready) if client else None
-    collector = GarbageCollector(settings, cri, agent, clock)
+    collector = GarbageCollector(settings, cri, agent, cluster_clock)
     rotation = LogRotation(settings, cri)
 
     async def volumes_of(pod: dict[str, Any]) -> dict[str, int]:
         return {name: usage.used for name, usage in (await volumes.usage(pod)).items()}
 
-    evictions = EvictionManager(settings, cri, agent, pods, node, clock, volumes_of)
+    evictions = EvictionManager(settings, cri, agent, pods, node, cluster_clock, volumes_of)
 
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")

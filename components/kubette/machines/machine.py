@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base import hostname
-from kubette.machines import cgroups, controllers, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
+from kubette.machines import cgroups, clocks, controllers, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
 from kubette.oci import door as image_door
 from kubette.stdx import saved_text
 
@@ -128,7 +128,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     root.mkdir(parents=True, exist_ok=True)
     root_tree.seed(root, boot.machine, boot.cluster)
     doors = {ssh.DOOR: boot.layout.ssh_socket, image_door.SOCKET: boot.layout.image_socket}
-    root_tree.assemble(root, boot.layout, doors)
+    root_tree.assemble(root, boot.layout, doors, clocks.prepare(boot.layout, boot.machine.name))
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()

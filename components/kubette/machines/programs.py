@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from kubette.component_base import interpreter, programs
+from kubette.machines import date
 
 # The commands of the machine's own packages.
 PACKAGE_COMMANDS = ("apt", "apt-get", "apt-cache", "apt-mark")
@@ -72,6 +73,8 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     _put_kubectl(target / "usr/bin/kubectl")
     _write_script(target / "usr/bin/sudo", SUDO)
     python = shlex.quote(sys.executable)
+    if real_date := shutil.which("date", path="/usr/bin:/bin"):
+        _write_script(target / "usr/sbin/date", date.script(real_date, sys.executable))
     for name in POWER_COMMANDS:
         _write_script(target / "usr/sbin" / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.power_commands {name} "$@"\n')
     for name in PACKAGE_COMMANDS:

@@ -15,7 +15,7 @@ from kubette.component_base import interpreter, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
-from kubette.stdx import files
+from kubette.stdx import clock, files
 
 SYSTEM_DIRECTORIES = ("usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32", "nix")
 IMAGE_STORE = "var/lib/kubette/images"
@@ -111,7 +111,7 @@ def _copy_public(source: Path, target: Path) -> None:
             shutil.copy2(source, target, follow_symlinks=False)
 
 
-def assemble(root: Path, place: layout.Layout, doors: dict[str, Path]) -> None:
+def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock: Path) -> None:
     """Put the tree together and make it the root. Called by the machine's PID 1, in its own mount and pid namespaces."""
     namespaces.make_mounts_private()
     namespaces.bind(root, root)
@@ -133,6 +133,8 @@ def assemble(root: Path, place: layout.Layout, doors: dict[str, Path]) -> None:
             (root / "root").chmod(0o711)
     _devices(root)
     _doors(root, doors)
+    (root / clock.FOLDER.lstrip("/")).mkdir()
+    namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(place.image_store, root / IMAGE_STORE, read_only=True)
     namespaces.pivot_root(root)
     _protect_host()

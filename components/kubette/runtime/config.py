@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base import init_client, interpreter
+from kubette.stdx import clock
 
 RUNTIME_NAME = "containerd"
 RUNTIME_VERSION = "2.1.4"  # the containerd release whose behaviour is followed
@@ -52,5 +53,5 @@ def launcher_command() -> list[str]:
 
 
 def interpreter_paths() -> list[str]:
-    """What a container needs, at the same paths, to run our programs: interpreter, virtual environment, this package."""
-    return [str(tree) for tree in (*interpreter.trees(), Path("/nix")) if tree.exists()]
+    """What a container needs, at the same paths, to run our programs: interpreter, virtual environment, this package, the machine's clock."""
+    return [str(tree) for tree in (*interpreter.trees(), Path("/nix"), Path(clock.FOLDER)) if tree.exists()]

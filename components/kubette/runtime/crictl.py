@@ -17,6 +17,7 @@ from google.protobuf import json_format
 from kubette.component_base import flags, version
 from kubette.cri import api_pb2, services
 from kubette.oci import reference as image_reference
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 ID_DIGITS = 13
 USAGE = """NAME:
@@ -138,7 +139,7 @@ def _ps(client: Client, options: Any) -> str:
     if options.quiet:
         return "\n".join(c.id for c in wanted)
     pods = {s.id: s for s in client.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items}
-    now = time.time_ns()  # one reading for every row
+    now = int(SYSTEM_CLOCK.wall() * 1e9)  # one reading for every row
 
     def row(c: api_pb2.Container) -> list[str]:
         pod = pods.get(c.pod_sandbox_id, api_pb2.PodSandbox())
@@ -163,7 +164,7 @@ def _pods(client: Client, options: Any) -> str:
     wanted = wanted[: 1 if options.latest else options.last or None]
     if options.quiet:
         return "\n".join(s.id for s in wanted)
-    now = time.time_ns()  # one reading for every row
+    now = int(SYSTEM_CLOCK.wall() * 1e9)  # one reading for every row
     header = ["POD ID", "CREATED", "STATE", "NAME", "NAMESPACE", "ATTEMPT", "RUNTIME"]
 
     def row(s: api_pb2.PodSandbox) -> list[str]:

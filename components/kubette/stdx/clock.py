@@ -1,10 +1,19 @@
 """The one place where the program asks what time it is.
 
-Timeouts and periods use `monotonic` (a wall clock may jump); timestamps shown to people use `wall`.
+`monotonic` is real time, for what waits for a network, a disk or a process. `wall` is the time of day of the machine, which `kubette clock` moves;
+where nobody has moved it, as on the host, it is the kernel's. Waits that follow the cluster's clock are in `cluster_time`.
 """
 
+import datetime
 import time
+from functools import cached_property
 from typing import Protocol
+
+from kubette.stdx import clock_setting
+from kubette.stdx.clock_setting import UNSET, Setting
+
+FOLDER = "/run/kubette-clock"  # on machines, and in containers from the catalogue
+SETTING, BELL = "setting", "bell"
 
 
 class Clock(Protocol):
@@ -18,11 +27,34 @@ class Clock(Protocol):
 class SystemClock:
     """The machine's own clocks."""
 
+    folder = FOLDER
+
     def monotonic(self) -> float:
         return time.monotonic()
 
     def wall(self) -> float:
+        setting = self.setting
+        return time.time() if setting is UNSET else setting.wall_at(time.time())
+
+    def host_wall(self) -> float:
+        """The kernel's time of day: that of programs which know nothing of the cluster's clock."""
         return time.time()
+
+    @cached_property
+    def setting(self) -> Setting:
+        """Read when it is first asked for, and after `forget_setting`."""
+        try:
+            with open(f"{self.folder}/{SETTING}") as file:
+                return clock_setting.parse(file.read())
+        except (OSError, ValueError):  # `kubette clock` names a file that is damaged
+            return UNSET
+
+    def forget_setting(self) -> None:
+        vars(self).pop("setting", None)
 
 
 SYSTEM_CLOCK = SystemClock()
+
+
+def utc_now() -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(SYSTEM_CLOCK.wall(), datetime.UTC)

@@ -16,8 +16,7 @@ from kubette.cli.doctor.facts import MANIFESTS, Facts, File, Machine, Object
 from kubette.cli.errors import CommandError
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
-from kubette.machines import client, layout, spec
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.machines import client, clocks, layout, spec
 
 SCRIPT_TIMEOUT_S = 30.0
 API_TIMEOUT_S = 5.0
@@ -62,7 +61,7 @@ def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
     )
     objects, version, error = _api(place, cluster) if states else (None, "", "the cluster is stopped")
     machines = tuple(_machine(place.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
-    return Facts(SYSTEM_CLOCK.wall(), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
+    return Facts(clocks.now(place), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
 
 
 def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None) -> Machine:

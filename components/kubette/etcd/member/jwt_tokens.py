@@ -35,7 +35,10 @@ class JwtTokens:
         import jwt
 
         try:
-            claims = jwt.decode(token, self._public_key, algorithms=[self._method], options={"require": ["exp"]})
+            # The library would judge the expiry by the kernel's clock.
+            claims = jwt.decode(token, self._public_key, algorithms=[self._method], options={"require": ["exp"], "verify_exp": False})
+            if int(claims["exp"]) <= self._clock.wall():
+                raise jwt.ExpiredSignatureError
             return Caller(str(claims["username"]), int(claims["revision"]))
         except (jwt.PyJWTError, KeyError, TypeError, ValueError):
             raise errors.error(errors.INVALID_AUTH_TOKEN) from None

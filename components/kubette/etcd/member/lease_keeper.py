@@ -8,11 +8,13 @@ from kubette.etcd.state.apply import State
 from kubette.etcd.wire import int_field
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
 LEASE_REVOKE_BATCH = 500  # upstream revokes at most 1000 leases a second
+SKIP_S_MIN = 1.0  # TTLs are whole seconds, and a skip walks all leases
 
 
 class LeaseKeeper:
@@ -22,17 +24,26 @@ class LeaseKeeper:
         self._state, self._clock, self._proposals, self._election_s = state, clock, proposals, election_s
         self._is_leader = False
         self._term_led = 0  # the last one that this member knew itself to lead in
+        self._lead_s = cluster_time.lead_s()
         self.wake = asyncio.Event()
         self.expired = 0
         self.renewed = 0
 
     def promote(self, term: int) -> None:
-        self._is_leader, self._term_led = True, term
+        self._is_leader, self._term_led, self._lead_s = True, term, cluster_time.lead_s()
         self._state.lessor.promote(self._clock.monotonic(), self._election_s)
 
     def demote(self) -> None:
         self._is_leader = False
         self._state.lessor.demote()
+
+    def follow_cluster_clock(self) -> None:
+        """Take off the leases what that clock has gained. Called now and then, and before a lease's time begins or is told."""
+        lead_s = cluster_time.lead_s()
+        if lead_s - self._lead_s >= SKIP_S_MIN:
+            self._state.lessor.skip(lead_s - self._lead_s, cluster_time.SILENCE_S_MIN)
+            self._lead_s = lead_s
+            self.wake.set()
 
     async def revoke_expired(self) -> None:
         """Propose the end of leases whose time is over, as long as this member leads."""

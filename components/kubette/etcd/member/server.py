@@ -139,6 +139,7 @@ class Server:
 
     def apply(self, entries: Sequence[Entry]) -> None:
         state = self.state
+        self.leases.follow_cluster_clock()
         now = self.clock.monotonic()
         for entry in entries:
             if entry.type is not EntryType.NORMAL:

@@ -86,6 +86,7 @@ class Lease:
         await server.linearizable()
         deadline = server.clock.monotonic() + server.limits.request_timeout_s
         while server.is_leader:
+            server.leases.follow_cluster_clock()
             now = server.clock.monotonic()
             try:
                 ttl = server.state.lessor.renew(lease_id, now)
@@ -127,6 +128,7 @@ class Lease:
         lease = self._server.state.lessor.leases.get(request.ID)
         if lease is None:
             return b""
+        self._server.leases.follow_cluster_clock()
         remaining = self._server.state.lessor.remaining(lease, self._server.clock.monotonic())
         parts = [int_field(2, lease.id), int_field(3, remaining), int_field(4, lease.ttl)]
         if request.keys:

@@ -32,6 +32,8 @@ class Lease:
     ttl: int
     expiry: float = FOREVER
     keys: dict[bytes, None] = field(default_factory=dict)
+    heard_at: float = 0.0  # when its time last began
+    is_kept_alive: bool = False
 
 
 class Lessor:
@@ -54,7 +56,7 @@ class Lessor:
         lease = Lease(lease_id, max(ttl, self.min_ttl))
         self.leases[lease_id] = lease
         if self.primary:
-            self._set_expiry(lease, now + lease.ttl)
+            self._begin(lease, now)
         return lease
 
     def revoke(self, lease_id: int) -> list[bytes]:
@@ -72,7 +74,8 @@ class Lessor:
         lease = self.leases.get(lease_id)
         if lease is None or lease.expiry <= now:
             raise LeaseNotFoundError
-        self._set_expiry(lease, now + lease.ttl)
+        lease.is_kept_alive = True
+        self._begin(lease, now)
         return lease.ttl
 
     def attach(self, key: bytes, lease_id: int) -> None:
@@ -98,7 +101,17 @@ class Lessor:
         self.primary = True
         self._expiries = []
         for lease in self.leases.values():
-            self._set_expiry(lease, now + lease.ttl + extend_s)
+            self._begin(lease, now, extend_s)
+
+    def skip(self, seconds: float, silence_s_min: float) -> None:
+        """Take time off every lease that its holder has not lived through. Each keeps what its holder needs to renew it:
+        `silence_s_min` since it was last heard of, or half its TTL when it is kept alive, which clients do after a third."""
+        if not self.primary:
+            return
+        for lease in self.leases.values():
+            spared_until = lease.heard_at + max(silence_s_min, lease.ttl / 2 if lease.is_kept_alive else 0.0)
+            if lease.expiry > spared_until:
+                self._set_expiry(lease, max(lease.expiry - seconds, spared_until))
 
     def demote(self) -> None:
         self.primary = False
@@ -121,6 +134,10 @@ class Lessor:
     def next_expiry(self) -> float:
         """When to call `expired` next."""
         return self._expiries[0][0] if self._expiries else FOREVER
+
+    def _begin(self, lease: Lease, now: float, extend_s: float = 0.0) -> None:
+        lease.heard_at = now
+        self._set_expiry(lease, now + lease.ttl + extend_s)
 
     def _set_expiry(self, lease: Lease, expiry: float) -> None:
         lease.expiry = expiry

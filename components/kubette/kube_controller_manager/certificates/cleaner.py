@@ -1,6 +1,5 @@
 """Deletes certificate requests that are done or forgotten (upstream's csrcleaner)."""
 
-import asyncio
 import base64
 from typing import Any
 
@@ -9,6 +8,7 @@ from kubette.client import resources
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
+from kubette.stdx import cluster_time
 
 Object = dict[str, Any]
 
@@ -62,7 +62,7 @@ class CSRCleaner:
                 reason = why_delete(csr, _is_expired(csr, now), now)
                 if reason is not None:
                     await self._delete(csr, reason)
-            await asyncio.sleep(PERIOD_S)
+            await cluster_time.sleep(PERIOD_S)
 
     async def _delete(self, csr: Object, reason: str) -> None:
         try:

@@ -1,6 +1,5 @@
 """Looks once a day for tokens in Secrets that are not used any more. The API server notes their use, and since when it does."""
 
-import asyncio
 from typing import Any
 
 from kubette.api.pod_references import references
@@ -11,6 +10,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.legacy_token_cleaner import plan
+from kubette.stdx import cluster_time
 
 Object = dict[str, Any]
 
@@ -33,7 +33,7 @@ class LegacyTokenCleaner:
                 await self._clean()
             except (status.ApiError, TransportError) as error:
                 log.error("Failed to clean up service account tokens", err=error)
-            await asyncio.sleep(plan.DAY_S)
+            await cluster_time.sleep(plan.DAY_S)
 
     async def _clean(self) -> None:
         now = self._clock.wall()

@@ -1,4 +1,8 @@
-"""Watches over nodes: one reconcile a node, on each change and each monitor period."""
+"""Watches over nodes: one reconcile a node, on each change and each monitor period.
+
+Time that the cluster's clock skips while a node is silent counts towards its grace period, and towards its pods' tolerations as well: its taint
+is dated back by as much. So one step of five minutes evicts from a node that was lost just before it.
+"""
 
 import asyncio
 from typing import Any
@@ -13,6 +17,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_lifecycle import plan
+from kubette.stdx import cluster_time
 from kubette.stdx.tasks import Scope
 
 Object = dict[str, Any]
@@ -38,7 +43,7 @@ class NodeLifecycleController:
         self._limiters: dict[str, plan.Limiter] = {}
         self._all_full = False
         self._unseen: set[str] = set()  # of this period's round
-        self._round_began = 0.0
+        self._round_began = self._round_lead_s = 0.0
         self._rounds = context.registry.histogram(
             "node_collector_update_all_nodes_health_duration_seconds", "Duration in seconds for NodeController to update the health of all nodes."
         )
@@ -48,6 +53,13 @@ class NodeLifecycleController:
         )
         self._controller = context.controller("node_lifecycle_controller", self.reconcile, (self._nodes, self._leases, self._pods), workers=8)
         self._nodes.add_handler(Handler(self._added, lambda _, new: self._controller.enqueue(new), self._deleted))
+        self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
+
+    def _renewed(self, lease: Object) -> None:
+        """At once: seen only in the next round, a heartbeat from before a step would pass for one after it."""
+        node = self._nodes.get(meta.name(lease))
+        if node is not None:
+            self._observe(node)
 
     def _added(self, node: Object) -> None:
         name = meta.name(node)
@@ -72,7 +84,7 @@ class NodeLifecycleController:
         """Every period: look at the zones as a whole, then at each node."""
         await self._nodes.wait_synced()
         while True:
-            self._round_began = self._clock.monotonic()
+            self._round_began, self._round_lead_s = self._clock.monotonic(), cluster_time.lead_s()
             self._update_zones()
             self._unseen = {meta.name(node) for node in self._nodes.list()}
             for node in self._nodes.list():
@@ -116,10 +128,20 @@ class NodeLifecycleController:
 
     def _is_silent(self, node: Object) -> bool:
         """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone the same is said."""
-        name, now, options = meta.name(node), self._clock.monotonic(), self._options
-        health = plan.observe(self._health.get(name), node, self._leases.get(f"{LEASE_NAMESPACE}/{name}"), now, self._clock.wall())
-        self._health[name] = health
-        return plan.is_silent(node, health, options.node_monitor_grace_period, options.node_startup_grace_period, self._round_began)
+        health, options = self._observe(node), self._options
+        graces = options.node_monitor_grace_period, options.node_startup_grace_period
+        return plan.is_silent(node, health, *graces, self._round_began, self._skipped_s(health))
+
+    def _observe(self, node: Object) -> plan.Health:
+        name = meta.name(node)
+        lease = self._leases.get(f"{LEASE_NAMESPACE}/{name}")
+        self._health[name] = plan.observe(self._health.get(name), node, lease, self._clock.monotonic(), self._clock.wall(), cluster_time.lead_s())
+        return self._health[name]
+
+    def _skipped_s(self, health: plan.Health) -> float:
+        """What the cluster's clock has gained since the last sign of life; nothing while the next one may still be on its way."""
+        has_missed_heartbeat = self._round_began - health.probed_at > cluster_time.SILENCE_S_MIN
+        return max(0.0, self._round_lead_s - health.lead_s) if has_missed_heartbeat else 0.0
 
     async def _mark_unknown(self, node: Object, wall: float) -> Object:
         conditions = plan.silent_conditions(node, wall)
@@ -178,7 +200,8 @@ class NodeLifecycleController:
                 self._note_stopped(node, zone)
             wait_s = limiter.try_take(self._clock.monotonic())
             wanted = None if wait_s else wanted
-        taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, self._clock.wall())
+        added_at = self._clock.wall() - self._skipped_s(self._observe(node))
+        taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, added_at)
         if taints is not None:
             # A merge patch guarded by the version we decided on: the list is replaced as a whole.
             metadata = {"resourceVersion": meta.resource_version(node)}

@@ -29,14 +29,18 @@ _MONITORED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 
 @dataclass(slots=True)
 class Health:
-    """What was last heard of a node: its signs of life, and when we saw them change (on our own clock)."""
+    """What was last heard of a node: its signs of life, and when we saw them change (on our own clock).
+
+    `probed_at` is real time; `lead_s` is how far the cluster's clock was ahead of that then.
+    """
 
     ready_heartbeat: str = ""
     lease_renewed: str = ""
     probed_at: float = 0.0
+    lead_s: float = 0.0
 
 
-def observe(health: Health | None, node: Object, lease: Object | None, now: float, wall: float) -> Health:
+def observe(health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0) -> Health:
     """Any change of the Ready condition or the lease is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
@@ -45,9 +49,9 @@ def observe(health: Health | None, node: Object, lease: Object | None, now: floa
         # A node that never posted anything has its grace from its creation, one we do not know yet from now.
         created = meta.creation_timestamp(node)
         age_s = max(0.0, wall - timestamps.parse_time(created)) if ready is None and created else 0.0
-        return Health(heartbeat, renewed, now - age_s)
+        return Health(heartbeat, renewed, now - age_s, lead_s)
     if heartbeat != health.ready_heartbeat or renewed != health.lease_renewed:
-        return Health(heartbeat, renewed, now)
+        return Health(heartbeat, renewed, now, lead_s)
     return health
 
 
@@ -77,9 +81,10 @@ def silent_conditions(node: Object, wall: float) -> list[Object]:
     return [*existing.values(), *found]
 
 
-def is_silent(node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float) -> bool:
+def is_silent(node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0) -> bool:
+    """`skipped_s` is time of the cluster that counts as silence too."""
     grace = grace_s if meta.condition(node, "Ready") is not None else startup_grace_s
-    return now > health.probed_at + grace
+    return now + skipped_s > health.probed_at + grace
 
 
 def ready_status(node: Object) -> str:

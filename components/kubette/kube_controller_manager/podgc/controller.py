@@ -1,6 +1,5 @@
 """Every 20 s: removes the pods that `plan.py` names."""
 
-import asyncio
 from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
@@ -10,6 +9,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.podgc import plan
+from kubette.stdx import cluster_time
 
 Object = dict[str, Any]
 
@@ -23,7 +23,7 @@ class PodGCController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("pod-garbage-collector")
         self._threshold = context.options.terminated_pod_gc_threshold
-        self._clock = context.clock
+        self._clock = cluster_time.ClusterClock(context.clock)
         self._pods = context.informer(resources.PODS)
         self._nodes = context.informer(resources.NODES)
         self._missing_since: dict[str, float] = {}
@@ -34,7 +34,7 @@ class PodGCController:
         while True:
             for removal in await self._removals():
                 await self._remove(removal)
-            await asyncio.sleep(PERIOD_S)
+            await cluster_time.sleep(PERIOD_S)
 
     async def _removals(self) -> list[plan.Removal]:
         all_pods = self._pods.list()

@@ -15,6 +15,7 @@ from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_quota import usage
+from kubette.stdx import cluster_time
 from kubette.stdx.tasks import Scope
 
 Object = dict[str, Any]
@@ -60,7 +61,7 @@ class ResourceQuotaController:
 
     async def _resync(self) -> None:
         while True:
-            await asyncio.sleep(self._period_s)
+            await cluster_time.sleep(self._period_s)
             self._enqueue_all()
 
     def _enqueue_all(self) -> None:

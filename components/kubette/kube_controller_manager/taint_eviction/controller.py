@@ -12,6 +12,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.taint_eviction import plan
+from kubette.stdx import cluster_time
 
 Object = dict[str, Any]
 
@@ -24,7 +25,7 @@ class TaintEvictionController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("node-controller")
         self._recorder = context.recorder("taint-eviction-controller", self._client)
-        self._clock = context.clock
+        self._clock = cluster_time.ClusterClock(context.clock)
         self._timeout_s = context.options.pod_eviction_timeout
         self._nodes = context.informer(resources.NODES)
         self._pods = context.informer(resources.PODS, {"node": by_node})
@@ -73,7 +74,9 @@ class TaintEvictionController:
         now = self._clock.monotonic()
         uid, since = self._since.get(key, ("", now))
         if uid != meta.uid(pod):
-            since = now
+            # Upstream counts from now. On a clock that was moved, the taint may be older than our first sight of it by a whole step.
+            wall = self._clock.wall()
+            since = now - min(cluster_time.lead_s(), wall - plan.unwelcome_since(pod, taints, wall))
         self._since[key] = (meta.uid(pod), since)
         if since + stay_s > now:
             return Result(since + stay_s - now)

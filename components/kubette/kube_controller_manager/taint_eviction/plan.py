@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from typing import Any
 
+from kubette.apimachinery import meta, timestamps
+
 Object = dict[str, Any]
 
 # What the API server adds to pods that say nothing of it (DefaultTolerationSeconds).
@@ -35,6 +37,13 @@ def stay_s(taints: Sequence[Object], tolerations: Sequence[Object]) -> float | N
         used += matching
     limits = [max(0.0, float(t["tolerationSeconds"])) for t in used if t.get("tolerationSeconds") is not None]
     return min(limits) if limits else None
+
+
+def unwelcome_since(pod: Object, taints: Sequence[Object], wall: float) -> float:
+    """When the pod met the first of the taints, by the objects' own stamps; `wall` where they do not tell."""
+    added = min((timestamps.parse_time(t["timeAdded"]) for t in taints if t.get("timeAdded")), default=wall)
+    placed = (meta.condition(pod, "PodScheduled") or {}).get("lastTransitionTime") or meta.creation_timestamp(pod)
+    return min(wall, max(added, timestamps.parse_time(placed))) if placed else wall
 
 
 def with_timeout(tolerations: Sequence[Object], timeout_s: float) -> Sequence[Object]:

@@ -15,6 +15,7 @@ from kubette.component_base.flags import FlagError, FlagSet
 from kubette.kubeadm import config, documents, feature_gates
 from kubette.kubeadm.cli import kyaml, phase_flags
 from kubette.kubeadm.config import ConfigError
+from kubette.stdx.clock import utc_now
 
 T = TypeVar("T")
 
@@ -37,7 +38,7 @@ def run(work: Coroutine[Any, Any, T]) -> T:
 
 
 def now() -> datetime.datetime:
-    return datetime.datetime.now(datetime.UTC)
+    return utc_now()
 
 
 def global_flags(flag_set: FlagSet) -> None:

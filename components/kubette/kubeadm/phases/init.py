@@ -12,10 +12,11 @@ from kubette.kubeadm import cluster_api, config, dry_run, pki, rbac
 from kubette.kubeadm.phases import certs, control_plane, kubeconfig, kubelet_start, preflight, upload, wait_control_plane
 from kubette.kubeadm.phases.context import Context
 from kubette.kubeadm.phases.workflow import Phase
+from kubette.stdx.clock import utc_now
 
 
 def _now() -> datetime.datetime:
-    return datetime.datetime.now(datetime.UTC)
+    return utc_now()
 
 
 async def _preflight(context: Context, _: Sequence[str]) -> None:

@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import datetime
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -28,6 +27,7 @@ from kubette.kubeadm.phases import certs, control_plane, kubeconfig, kubelet_sta
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx import files, go_yaml
+from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
 
@@ -79,7 +79,7 @@ async def _prepare(context: Context, chosen: Sequence[str]) -> None:
     bootstrap = await _discover(context)
     if "download-certs" in chosen and context.certificate_key:
         await _download_certs(context, bootstrap)
-    now = datetime.datetime.now(datetime.UTC)
+    now = utc_now()
     if "certs" in chosen:
         if missing := shared_certs.missing(context.cluster, context.pki):
             raise ConfigError(missing)

@@ -1,6 +1,5 @@
 """`kubeadm upgrade apply` and `kubeadm upgrade node` on this machine: their phases in upstream's order (upstream: cmd/phases/upgrade)."""
 
-import datetime
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
@@ -37,6 +36,7 @@ from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.kubeadm.upgrade_policy import Allowed
 from kubette.stdx import go_yaml
+from kubette.stdx.clock import utc_now
 
 _KUBELET_CERTIFICATE = Path("/var/lib/kubelet/pki/kubelet-client-current.pem")
 
@@ -226,7 +226,7 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
 
 
 def _back_up(path: Path, kind: str, say: Callable[[str], None]) -> None:
-    stamp = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%d-%H-%M-%S")
+    stamp = utc_now().strftime("%Y-%m-%d-%H-%M-%S")
     backup = Path(config.KUBERNETES_DIR) / "tmp" / f"kubeadm-kubelet-{kind}-{stamp}"
     backup.mkdir(parents=True, exist_ok=True)
     say(f"[upgrade] Backing up kubelet {kind} file to {backup / path.name}")

@@ -1,6 +1,5 @@
 """Phases upload-config, upload-certs, mark-control-plane, bootstrap-token, kubelet-finalize and addon: what init writes into the cluster."""
 
-import datetime
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -10,6 +9,7 @@ from kubette.client.rest import Client, PatchType
 from kubette.kubeadm import addons, cluster_api, cluster_config, kubeconfigs, rbac, shared_certs, tokens
 from kubette.kubeadm.phases.context import Context, write_yaml
 from kubette.stdx import go_yaml
+from kubette.stdx.clock import utc_now
 
 _CERTS_TTL_S = 2 * 3600.0
 _KUBELET_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
@@ -52,9 +52,7 @@ async def upload_certs(context: Context, client: Client) -> None:
     data = shared_certs.encrypt(shared_certs.files_of(context.cluster, context.pki), context.certificate_key)
     body = cluster_api.secret("kubeadm-certs", "kube-system", "Opaque", data)
     # The token cleaner deletes this short-lived token, and the garbage collector the certificates that it owns.
-    short_lived = tokens.body(
-        tokens.new(), _CERTS_TTL_S, datetime.datetime.now(datetime.UTC), "Proxy for managing TTL for the kubeadm-certs secret", ()
-    )
+    short_lived = tokens.body(tokens.new(), _CERTS_TTL_S, utc_now(), "Proxy for managing TTL for the kubeadm-certs secret", ())
     for usage in ("authentication", "signing"):
         del short_lived["data"][f"usage-bootstrap-{usage}"]
     owner = await client.create(resources.SECRETS, "kube-system", short_lived)
@@ -90,7 +88,7 @@ async def mark_control_plane(context: Context, client: Client) -> None:
 
 async def bootstrap_token(context: Context, client: Client) -> None:
     """The token, the rights that go with it, and cluster-info for anonymous readers."""
-    now = datetime.datetime.now(datetime.UTC)
+    now = utc_now()
     wishes = context.bootstrap_tokens or [{"token": context.token}]
     bodies = []
     for wish in wishes:

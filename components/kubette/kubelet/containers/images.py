@@ -16,6 +16,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.oci import credentials, errors, reference
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
 
@@ -81,7 +82,7 @@ class ImageManager:
     async def _pull(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> str:
         wanted, name = container["image"], container["name"]
         key = f"{pod_spec.uid(pod)}_{wanted}"
-        remaining_s = self._backoff.remaining_since_update_s(key, self._clock.monotonic())
+        remaining_s = self._backoff.remaining_since_update_s(key, self._clock.monotonic() + cluster_time.lead_s())
         if remaining_s > 0:
             text = event_texts.pull_back_off(self._release, wanted, self._errors.get(key, ""))
             self._recorder.pod(pod, NORMAL, "BackOff", text, name)
@@ -96,8 +97,7 @@ class ImageManager:
                 ref = await self._pull_with_secrets(pod, with_tag(wanted), sandbox)
                 image = await self._cri.image(ref)
             except CriError as error:
-                now = self._clock.monotonic()
-                self._backoff.next(key, now)
+                self._backoff.next(key, self._clock.monotonic() + cluster_time.lead_s())
                 self._errors[key] = str(error)
                 log.error("PullImage from image service failed", err=str(error), image=wanted)
                 self._recorder.pod(pod, WARNING, "Failed", event_texts.failed_to_pull(wanted, str(error)), name)

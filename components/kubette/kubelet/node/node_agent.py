@@ -17,6 +17,7 @@ from kubette.kubelet.node import node_status
 from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -141,7 +142,7 @@ class NodeAgent:
             except FAILURES as error:
                 log.error("Error updating node status, will retry", err=error)
             try:
-                async with asyncio.timeout(self._config.status_update_s):
+                async with cluster_time.timeout(self._config.status_update_s):
                     await self._state.changed.wait()
             except TimeoutError:
                 continue
@@ -169,4 +170,4 @@ class NodeAgent:
             except FAILURES as error:
                 failures += 1
                 log.error("Failed to update lease", err=error)
-            await asyncio.sleep(period_s if failures == 0 else min(0.2 * 2**failures, 7.0, period_s))
+            await cluster_time.sleep(period_s if failures == 0 else min(0.2 * 2**failures, 7.0, period_s))

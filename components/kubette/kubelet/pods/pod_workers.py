@@ -17,6 +17,7 @@ from kubette.component_base import logs
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -278,7 +279,7 @@ def _grace(pod: Pod, termination: Termination) -> int:
 
 async def _wait(event: asyncio.Event, timeout_s: float) -> None:
     try:
-        async with asyncio.timeout(timeout_s):
+        async with cluster_time.timeout(timeout_s):
             await event.wait()
     except TimeoutError:
         return

@@ -4,7 +4,6 @@ For the node's sake one pod a round goes, then it looks again. A full disk evict
 keeps new pods away.
 """
 
-import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
@@ -21,6 +20,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import Termination
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -54,7 +54,7 @@ class EvictionManager:
                     await self._look()
             except (CriError, OSError) as error:
                 log.error("Eviction manager: failed to get statistics", err=error)
-            await asyncio.sleep(PERIOD_S)
+            await cluster_time.sleep(PERIOD_S)
 
     def _active(self) -> list[Pod]:
         return [p for p in self._pods.pods() if not self._agent.workers.is_terminating(pod_spec.uid(p)) and not pod_spec.is_critical(p)]

@@ -11,6 +11,7 @@ from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -28,7 +29,7 @@ class GarbageCollector:
 
     async def run(self) -> None:
         while True:
-            await asyncio.sleep(PERIOD_S)
+            await cluster_time.sleep(PERIOD_S)
             try:
                 await self._collect()
             except CriError as error:

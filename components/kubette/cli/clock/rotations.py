@@ -1,0 +1,65 @@
+"""Where a long step has to halt: a kubelet renews its certificate with the old one, so it must see the last part of that one's life."""
+
+import time
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.machines import client, layout
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+CERTIFICATES = "var/lib/kubelet/pki"
+CURRENT = "kubelet-client-current.pem"
+RENEWED_BY = 0.91  # of a certificate's life: a kubelet takes a moment between 70 and 90 %
+PATIENCE_S, LOOK_S = 20.0, 0.05
+
+
+@dataclass(frozen=True, slots=True)
+class Rotation:
+    """By `at` this machine's kubelet wants to have replaced the certificate that holds until `end`."""
+
+    machine: str
+    folder: Path
+    at: float
+    end: float
+
+
+def next_due(place: layout.Layout, until: float, now: float, but: Collection[str]) -> list[Rotation]:
+    """Of the certificates that would end by `until`, on machines that run: all that are to be renewed before the first of them ends."""
+    planned = (_planned(m.name, place.machine_root(m.name) / CERTIFICATES) for m in place.load().machines if m.name not in but)
+    ending = [each for each in planned if each is not None and now < each.end <= until]
+    running = _running(place) if ending else set()
+    ending = [each for each in ending if each.machine in running]
+    return [each for each in ending if each.at < min(other.end for other in ending)]
+
+
+def wait_done(rotations: Sequence[Rotation]) -> list[str]:
+    """Answers the machines whose certificate does not last longer than before."""
+    deadline = SYSTEM_CLOCK.monotonic() + PATIENCE_S
+    while (waiting := [each.machine for each in rotations if not _is_done(each)]) and SYSTEM_CLOCK.monotonic() < deadline:
+        time.sleep(LOOK_S)
+    return waiting
+
+
+def _is_done(rotation: Rotation) -> bool:
+    following = _planned(rotation.machine, rotation.folder)
+    return following is not None and following.end > rotation.end
+
+
+def _running(place: layout.Layout) -> set[str]:
+    if not place.is_running():
+        return set()
+    with client.Control(place) as control:
+        return {machine["name"] for machine in control.status()["machines"] if machine["state"] == "running"}
+
+
+def _planned(machine: str, folder: Path) -> Rotation | None:
+    from cryptography import x509
+
+    try:
+        # The link names a path of the machine.
+        certificate = x509.load_pem_x509_certificate((folder / (folder / CURRENT).readlink().name).read_bytes())
+    except (OSError, ValueError):
+        return None
+    begin, end = certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
+    return Rotation(machine, folder, begin + (end - begin) * RENEWED_BY, end)

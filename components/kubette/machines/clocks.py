@@ -1,0 +1,130 @@
+"""The clocks of a cluster as files: `clock/` of its folder has the cluster's own, `clock/machines/NAME/` what that machine sees at `stdx.clock.FOLDER`.
+
+Each has a `setting` (none until the clock is first moved), the `bell` that tells its readers of a new one, and `faketime`, the offset as libfaketime reads it.
+A machine's setting is the cluster's with the machine's skew.
+"""
+
+import contextlib
+import errno
+import fcntl
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+from kubette.machines import layout, spec
+from kubette.stdx import clock_setting, files
+from kubette.stdx.clock import BELL, SETTING, SYSTEM_CLOCK
+from kubette.stdx.clock_setting import UNSET, Setting
+
+FAKETIME = "faketime"
+HEARD_WITHIN_S = 0.25  # a process that has not heard of a lower speed yet runs on at the old one, and must not have to go back
+
+
+def folder(place: layout.Layout, machine: str = "") -> Path:
+    """Of a machine, or of the cluster."""
+    return place.root / "clock" / "machines" / machine if machine else place.root / "clock"
+
+
+def read(place: layout.Layout, machine: str = "") -> Setting:
+    """Raises SpecError."""
+    path = folder(place, machine) / SETTING
+    try:
+        return clock_setting.parse(path.read_text())
+    except FileNotFoundError:
+        return UNSET
+    except (OSError, ValueError) as error:
+        raise spec.SpecError(f"cannot read the clock's setting {path}: {error}") from error
+
+
+def now(place: layout.Layout, machine: str = "") -> float:
+    """The Unix time of a machine, or of the cluster, for a program on the host. Raises SpecError."""
+    return read(place, machine).wall_at(SYSTEM_CLOCK.host_wall())
+
+
+def prepare(place: layout.Layout, machine: str) -> Path:
+    """The folder for a machine that boots, with the cluster's time in it."""
+    with locked(place):
+        _make(folder(place, machine))
+        _write(folder(place, machine), _of_machine(read(place), read(place, machine)))
+    return folder(place, machine)
+
+
+def adopt(place: layout.Layout) -> None:
+    """Let this process, which is on no machine, have the cluster's time."""
+    _make(folder(place))
+    SYSTEM_CLOCK.folder = str(folder(place))
+    SYSTEM_CLOCK.forget_setting()
+
+
+@contextlib.contextmanager
+def locked(place: layout.Layout) -> Iterator[None]:
+    """Around reading a setting and writing what is made of it."""
+    _make(folder(place))
+    fd = os.open(folder(place), os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(fd)
+
+
+def set_cluster(place: layout.Layout, setting: Setting) -> None:
+    """Machines keep their skews. The cluster's own file is written first: from it a machine's is repaired when it boots."""
+    machines = [path.name for path in sorted(folder(place).glob("machines/*"))]
+    settings = {"": setting} | {machine: _of_machine(setting, read(place, machine)) for machine in machines}
+    for machine, own in settings.items():
+        _write(folder(place, machine), own, durable=not machine)
+    for machine in settings:
+        _ring(folder(place, machine))
+
+
+def set_speed(place: layout.Layout, speed: float) -> None:
+    setting = read(place).at(SYSTEM_CLOCK.host_wall())
+    if speed != setting.speed:
+        lead_s = setting.lead_s + max(0.0, setting.speed - speed) * HEARD_WITHIN_S
+        set_cluster(place, setting._replace(lead_s=lead_s, speed=speed))
+
+
+def calm(place: layout.Layout) -> None:
+    """For a cluster that goes down: a night at speed would be the end of its certificates. A damaged setting is no reason to stay up."""
+    with contextlib.suppress(OSError, spec.SpecError):
+        if read(place).speed != 1:
+            with locked(place):
+                set_speed(place, 1.0)
+
+
+def set_skew(place: layout.Layout, machine: str, skew_s: float, drift: float) -> None:
+    _make(folder(place, machine))
+    _write(folder(place, machine), read(place).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift))
+    _ring(folder(place, machine))
+
+
+def _of_machine(cluster: Setting, before: Setting) -> Setting:
+    if cluster is UNSET and before is UNSET:
+        return UNSET
+    host = SYSTEM_CLOCK.host_wall()
+    return cluster.at(host)._replace(skew_s=before.skew_at(host), drift=before.drift)
+
+
+def _make(path: Path) -> None:
+    """Readable for all, whatever the umask: containers run as any user."""
+    if not (path / BELL).is_fifo():
+        path.mkdir(parents=True, exist_ok=True)
+        path.chmod(0o755)
+        with contextlib.suppress(FileExistsError):
+            os.mkfifo(path / BELL)
+        (path / BELL).chmod(0o644)
+
+
+def _write(path: Path, setting: Setting, durable: bool = False) -> None:
+    if setting is not UNSET:
+        files.write_atomic(path / SETTING, setting.text(), durable=durable)
+    files.write_atomic(path / FAKETIME, f"{setting.lead_s + setting.skew_s:+.0f}\n")
+
+
+def _ring(path: Path) -> None:
+    try:
+        os.close(os.open(path / BELL, os.O_WRONLY | os.O_NONBLOCK))
+    except OSError as error:
+        if error.errno not in (errno.ENXIO, errno.ENOENT):  # nobody listens
+            raise

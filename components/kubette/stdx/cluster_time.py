@@ -1,0 +1,120 @@
+"""Waiting on the cluster's clock: for what Kubernetes itself lets take time (a back-off, a toleration, a schedule), never for an answer.
+
+Cluster time is real time plus a lead that only grows. An `Alarm` is a timer of the event loop that is set anew when the clock is.
+A process hears of that by the bell, a named pipe that it keeps open for reading: when a writer comes and goes, the kernel tells every reader that
+the pipe was hung up. So there is no daemon and no polling, and no inotify instance, of which a user has fewer than his clusters have processes.
+
+Heartbeats stay in real time, since their senders may know nothing of this clock. So whoever judges silence by cluster time also waits for
+SILENCE_S_MIN of real silence: no step, however long, kills the living.
+"""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import AsyncIterator, Callable, Iterator
+
+from kubette.stdx.clock import BELL, SYSTEM_CLOCK, Clock
+from kubette.stdx.clock_setting import UNSET
+
+SILENCE_S_MIN = 15.0  # a kubelet and an API server give a sign every 10 s
+HURRIED_S_MIN = 0.5  # no speed makes a wait shorter than this: loops must not spin
+
+_alarms: set["Alarm"] = set()
+
+
+def lead_s() -> float:
+    """How far the cluster's clock is ahead of real time."""
+    setting = SYSTEM_CLOCK.setting
+    return 0.0 if setting is UNSET else setting.lead_at(SYSTEM_CLOCK.host_wall())
+
+
+class ClusterClock:
+    """A clock whose `monotonic` takes the cluster's steps and speed."""
+
+    def __init__(self, real: Clock) -> None:
+        self._real = real
+
+    def monotonic(self) -> float:
+        return self._real.monotonic() + lead_s()
+
+    def wall(self) -> float:
+        return self._real.wall()
+
+
+class Alarm:
+    """`loop.call_later` in cluster time."""
+
+    def __init__(self, seconds: float, ring: Callable[[], object]) -> None:
+        self._loop, self._ring = asyncio.get_running_loop(), ring
+        self._due = self._loop.time() + lead_s() + seconds
+        self._handle = self._call_in(seconds)
+        _alarms.add(self)
+
+    def cancel(self) -> None:
+        self._handle.cancel()
+        _alarms.discard(self)
+
+    def set_anew(self) -> None:
+        self._handle.cancel()
+        self._handle = self._call_in(self._due - self._loop.time() - lead_s())
+
+    def _call_in(self, seconds: float) -> asyncio.TimerHandle:
+        real_s = max(0.0, seconds / SYSTEM_CLOCK.setting.speed, min(seconds, HURRIED_S_MIN))
+        return self._loop.call_later(real_s, self._go_off)
+
+    def _go_off(self) -> None:
+        _alarms.discard(self)
+        self._ring()
+
+
+@contextlib.asynccontextmanager
+async def timeout(seconds: float) -> AsyncIterator[None]:
+    """`asyncio.timeout` in cluster time."""
+    async with asyncio.timeout(None) as limit:
+        alarm = Alarm(seconds, lambda: limit.reschedule(0))
+        try:
+            yield
+        finally:
+            alarm.cancel()
+
+
+async def sleep(seconds: float) -> None:
+    """`asyncio.sleep` in cluster time."""
+    over = asyncio.Event()
+    alarm = Alarm(seconds, over.set)
+    try:
+        await over.wait()
+    finally:
+        alarm.cancel()
+
+
+@contextlib.contextmanager
+def followed(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
+    """While the block runs, this process hears when the clock is set. Outside a cluster there is no bell, and nothing to hear."""
+    bell = -1
+
+    def listen() -> None:
+        nonlocal bell
+        # A hang-up lasts until the pipe is opened anew. That comes before the reading, so that no setting is missed.
+        hang_up()
+        with contextlib.suppress(OSError):
+            bell = os.open(f"{SYSTEM_CLOCK.folder}/{BELL}", os.O_RDONLY | os.O_NONBLOCK)
+            loop.add_reader(bell, listen)
+            os.read(bell, 1 << 16)  # what somebody wrote into it would ring for ever
+        SYSTEM_CLOCK.forget_setting()
+        for alarm in _alarms:
+            alarm.set_anew()
+
+    def hang_up() -> None:
+        nonlocal bell
+        if bell >= 0:
+            loop.remove_reader(bell)
+            os.close(bell)
+            bell = -1
+
+    _alarms.clear()  # those of the parent, in a program that was started warm
+    listen()
+    try:
+        yield
+    finally:
+        hang_up()
