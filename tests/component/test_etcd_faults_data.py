@@ -15,12 +15,12 @@ import grpc
 import pytest
 
 from harness import etcd_processes as etcd
-from harness import watch_checks
 from harness.etcd_calls import CallError, Calls, insist
 from harness.etcd_clients import Bank, Clients, Watcher, history_by_reads
 from harness.etcd_cluster import ELECTION_S, LOOK_S, WAIT_S, Cluster
 from harness.etcd_processes import OURS
-from harness.watch_checks import Event
+from kubette.cli.check import watch_checks
+from kubette.cli.check.watch_checks import Event
 from kubette.etcd_api import rpc_pb2 as pb
 
 pytestmark = pytest.mark.slow

@@ -6,9 +6,9 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from harness import linearizability, watch_checks
 from harness.etcd_calls import CallError, Calls, insist
-from harness.linearizability import Operation
+from kubette.cli.check import linearizability, watch_checks
+from kubette.cli.check.linearizability import Operation
 from kubette.etcd_api import rpc_pb2 as pb
 
 OPERATION_TIMEOUT_S = 2.0

@@ -13,9 +13,10 @@ import time
 from pathlib import Path
 from types import TracebackType
 
-from harness import api, linearizability
+from harness import api
 from harness.eventually import eventually
-from harness.linearizability import Operation
+from kubette.cli.check import linearizability
+from kubette.cli.check.linearizability import Operation
 
 PATH = "/api/v1/namespaces/default/configmaps/register"
 PAUSE_S = 0.1

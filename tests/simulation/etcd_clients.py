@@ -6,8 +6,8 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Any, Protocol
 
-from harness.linearizability import Operation
-from harness.watch_checks import Event, Record, Response, Segment
+from kubette.cli.check.linearizability import Operation
+from kubette.cli.check.watch_checks import Event, Record, Response, Segment
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError

@@ -13,8 +13,8 @@ from dataclasses import dataclass, fields
 from typing import Any
 from unittest.mock import patch
 
-from harness import linearizability, watch_checks
-from harness.linearizability import Operation, UndecidedError
+from kubette.cli.check import linearizability, watch_checks
+from kubette.cli.check.linearizability import Operation, UndecidedError
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
 from kubette.etcd.member.limits import Limits

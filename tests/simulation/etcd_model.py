@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from harness.watch_checks import Event
+from kubette.cli.check.watch_checks import Event
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest

@@ -90,6 +90,11 @@ class Client:
         request = pb.RangeRequest(key=key, range_end=range_end, limit=limit, revision=revision, keys_only=keys_only)
         return await self._call("/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True, patience_s=patience_s)
 
+    async def range_as_is(self, key: bytes, range_end: bytes = b"") -> pb.RangeResponse:
+        """A serializable read: of whatever revision the member has reached."""
+        request = pb.RangeRequest(key=key, range_end=range_end, serializable=True)
+        return await self._call("/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True)
+
     async def put(self, key: bytes, value: bytes, *, lease: int = 0) -> pb.PutResponse:
         request = pb.PutRequest(key=key, value=value, lease=lease)
         return await self._call("/etcdserverpb.KV/Put", request, pb.PutResponse, idempotent=False)
@@ -146,6 +151,10 @@ class Client:
     async def member_remove(self, member_id: int) -> pb.MemberRemoveResponse:
         request = pb.MemberRemoveRequest(ID=member_id)
         return await self._call("/etcdserverpb.Cluster/MemberRemove", request, pb.MemberRemoveResponse, idempotent=False)
+
+    async def hash_kv(self, revision: int) -> pb.HashKVResponse:
+        """The checksum of all up to that revision, of the endpoint that is in use."""
+        return await self._call("/etcdserverpb.Maintenance/HashKV", pb.HashKVRequest(revision=revision), pb.HashKVResponse, idempotent=True)
 
     async def status(self) -> pb.StatusResponse:
         """The status of the endpoint that is in use."""

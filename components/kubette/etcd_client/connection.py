@@ -53,6 +53,12 @@ class Call:
             self.news.clear()
             await self.news.wait()
 
+    def write(self, message: bytes) -> None:
+        """A further request on a stream; one that has ended says so when it is read."""
+        if not self.has_ended:
+            self.unsent = memoryview(bytes(self.unsent) + _MESSAGE.pack(0, len(message)) + message)
+            self._connection.send_rest(self)
+
     def close(self) -> None:
         if not self.has_ended:
             self._connection.end(self, EtcdError(Code.CANCELLED, "context canceled", definite=False), is_cut_off=True)
@@ -125,11 +131,15 @@ class Connection(asyncio.Protocol):
             raise EtcdError(Code.UNAVAILABLE, self.refusal, definite=True)
         call = Call(self, self._next_stream, request, is_unary, self._first_window)
         self._next_stream += 2
-        self._calls[call.stream] = self._sending[call.stream] = call
+        self._calls[call.stream] = call
         headers = [*self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata]
         self._send(HEADERS, END_HEADERS, call.stream, self._encoder.encode(headers))
-        self._send_requests()
+        self.send_rest(call)
         return call
+
+    def send_rest(self, call: Call) -> None:
+        self._sending[call.stream] = call
+        self._send_requests()
 
     def end(self, call: Call, failure: EtcdError | None, *, is_cut_off: bool = False) -> None:
         del self._calls[call.stream]

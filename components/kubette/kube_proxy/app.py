@@ -51,7 +51,7 @@ async def serve(options: Any) -> None:
         mode = type(backend).__name__.lower()
         for failure, address, app in (
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),
-            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode)),
+            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, backend)),
         ):
             scope.start(_serve(app, *http_server.split_host_port(address), failure))
         log.info("Using proxier", mode=mode, node=settings.node)
@@ -126,7 +126,7 @@ def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> w
     return app
 
 
-def _metrics(registry: metrics.Registry, mode: str) -> web.Application:
+def _metrics(registry: metrics.Registry, mode: str, backend: Backend) -> web.Application:
     async def show(_: web.Request) -> web.Response:
         return web.Response(text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
 
@@ -140,4 +140,10 @@ def _metrics(registry: metrics.Registry, mode: str) -> web.Application:
     app.router.add_get("/metrics", show)
     app.router.add_get("/proxyMode", proxy_mode)
     app.router.add_get("/version", show_version)
+    if isinstance(backend, Userspace):
+
+        async def relays(_: web.Request) -> web.Response:
+            return web.json_response(backend.relays())
+
+        app.router.add_get("/relays", relays)
     return app

@@ -227,6 +227,17 @@ class Userspace:
         self._targets: dict[Where, _Target] = {}
         self._addresses: set[str] = set()
         self._network = _PodNetwork()
+        self._node_ports: set[Where] = set()
+
+    def relays(self) -> dict[str, list[str]]:
+        """Where each listener leads, as `tcp 10.96.0.1:443` or a node port's `tcp :30080`: what in the other modes the kernel tells."""
+        return {
+            f"{protocol} {'' if (protocol, address, port) in self._node_ports else address}:{port}": [
+                f"{e.address}:{e.port}" for e in target.wanted.endpoints
+            ]
+            for (protocol, address, port), target in self._targets.items()
+            if (protocol, address, port) in self._listeners
+        }
 
     async def prepare(self) -> None:
         try:
@@ -247,6 +258,7 @@ class Userspace:
                 wanted[port.protocol, address, port.port] = replace(external, clients=port.source_ranges)
             for address in node_port_ips if port.node_port else ():
                 wanted[port.protocol, address, port.node_port] = external
+        self._node_ports = {(port.protocol, address, port.node_port) for port in ports for address in node_port_ips}
         for where in [w for w in self._listeners if w not in wanted]:
             self._listeners.pop(where).close()
             del self._targets[where]

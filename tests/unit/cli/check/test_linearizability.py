@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from harness.linearizability import REFUSED, Operation, UndecidedError, check, register
+from kubette.cli.check.linearizability import REFUSED, Operation, UndecidedError, check, register
 
 
 def operation(kind: str, argument: object, result: object, call: float, ret: float | None, key: str = "k", client: int = 0) -> Operation:

@@ -5,7 +5,7 @@ known from elsewhere: from reads of every revision, or from the answers that a l
 """
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -75,31 +75,47 @@ def history_of(states: Iterable[tuple[int, Mapping[bytes, tuple[bytes, int]]]]) 
     return history
 
 
+class Broken(NamedTuple):
+    """A promise, how it was broken, and at which event."""
+
+    promise: str
+    how: str
+    revision: int
+    key: bytes = b""
+
+    def __str__(self) -> str:
+        return f"watch {self.promise}: {self.how}"
+
+
 def check(history: History, record: Record) -> list[str]:
-    """What is wrong, each with the invariant that it breaks."""
-    wrong: list[str] = []
+    """What is wrong, each with the promise that it breaks."""
+    return [str(each) for each in broken(history, record)]
+
+
+def broken(history: History, record: Record) -> Iterator[Broken]:
     events = record.events()
     for one, following in itertools.pairwise(events):
         if following.revision < one.revision:
-            wrong.append(f"watch order: revision {following.revision} after {one.revision}")
+            yield Broken("order", f"revision {following.revision} after {one.revision}", following.revision)
     seen: set[tuple[int, bytes]] = set()
     for event in events:
         if (event.revision, event.key) in seen:
-            wrong.append(f"watch uniqueness: {event.key!r} at revision {event.revision} twice")
+            yield Broken("uniqueness", f"{event.key!r} at revision {event.revision} twice", event.revision)
         seen.add((event.revision, event.key))
-    wrong += _reliable(history, record, events)
+    yield from _reliable(history, record, events)
     for segment in record.segments:
-        wrong += _atomic(segment) + _bookmarks(segment)
-    wrong += _resumed(history, record)
+        yield from _atomic(segment)
+        yield from _bookmarks(segment)
+    yield from _resumed(history, record)
     for event in events:
-        wrong += _told_right(history, record, event)
-    return wrong
+        yield from _told_right(history, record, event)
 
 
 def _watched(history: History, record: Record, first: int, last: int) -> list[Event]:
+    revisions = range(first, last + 1) if last - first < len(history) else sorted(each for each in history if first <= each <= last)
     return [
         event
-        for revision in range(first, last + 1)
+        for revision in revisions
         for event in history.get(revision, ())
         if (record.key <= event.key < record.range_end if record.range_end else event.key == record.key)
     ]
@@ -109,42 +125,36 @@ def _identity(event: Event) -> tuple[int, bytes, bytes | None]:
     return event.revision, event.key, event.value
 
 
-def _reliable(history: History, record: Record, events: Sequence[Event]) -> list[str]:
+def _reliable(history: History, record: Record, events: Sequence[Event]) -> Iterator[Broken]:
     if not events:
-        return []
-    happened = _watched(history, record, record.segments[0].start, events[-1].revision)
-    missing = {_identity(each) for each in happened} - {_identity(each) for each in events}
-    invented = {_identity(each) for each in events} - {_identity(each) for each in happened}
-    return [f"watch completeness: not shown: {each}" for each in sorted(missing, key=repr)] + [
-        f"watch completeness: did not happen: {each}" for each in sorted(invented, key=repr)
-    ]
+        return
+    happened = {_identity(each) for each in _watched(history, record, record.segments[0].start, events[-1].revision)}
+    shown = {_identity(each) for each in events}
+    for words, wrong in (("not shown", happened - shown), ("did not happen", shown - happened)):
+        for each in sorted(wrong, key=lambda identity: identity[:2]):
+            yield Broken("completeness", f"{words}: {each}", each[0])
 
 
-def _atomic(segment: Segment) -> list[str]:
-    with_events = [response for response in segment.responses if response.events]
-    return [
-        f"watch atomicity: revision {following.events[0].revision} in two responses"
-        for one, following in itertools.pairwise(with_events)
-        if one.events[-1].revision == following.events[0].revision
-    ]
+def _atomic(segment: Segment) -> Iterator[Broken]:
+    for one, following in itertools.pairwise(response for response in segment.responses if response.events):
+        if one.events[-1].revision == (revision := following.events[0].revision):
+            yield Broken("atomicity", f"revision {revision} in two responses", revision)
 
 
-def _bookmarks(segment: Segment) -> list[str]:
-    wrong, newest, promised = [], 0, 0
+def _bookmarks(segment: Segment) -> Iterator[Broken]:
+    newest, promised = 0, 0
     for response in segment.responses:
         for event in response.events:
             if event.revision <= promised:
-                wrong.append(f"watch bookmarks: revision {event.revision} after a bookmark at {promised}")
+                yield Broken("bookmarks", f"revision {event.revision} after a bookmark at {promised}", event.revision)
             newest = max(newest, event.revision)
         if not response.events:
             if response.revision < newest:
-                wrong.append(f"watch bookmarks: a bookmark at {response.revision} after an event at {newest}")
+                yield Broken("bookmarks", f"a bookmark at {response.revision} after an event at {newest}", newest)
             promised = max(promised, response.revision)
-    return wrong
 
 
-def _resumed(history: History, record: Record) -> list[str]:
-    wrong = []
+def _resumed(history: History, record: Record) -> Iterator[Broken]:
     last = 0
     for segment in record.segments:
         events = segment.events()
@@ -152,21 +162,17 @@ def _resumed(history: History, record: Record) -> list[str]:
             first = min(event.revision for event in events)
             expected = _watched(history, record, max(segment.start, 1), first)
             if first < segment.start or (expected and expected[0].revision != first):
-                wrong.append(f"watch resumption: asked for {segment.start}, got {first}, after {last}")
+                yield Broken("resumption", f"asked for {segment.start}, got {first}, after {last}", first)
             last = events[-1].revision
-    return wrong
 
 
-def _told_right(history: History, record: Record, event: Event) -> list[str]:
+def _told_right(history: History, record: Record, event: Event) -> Iterator[Broken]:
     happened = next((each for each in history.get(event.revision, ()) if each.key == event.key), None)
     if happened is None:
-        return []  # the check of completeness has said so
-    wrong = []
+        return  # the check of completeness has said so
+    at = f"{event.key!r} at revision {event.revision}"
     if event.value is not None and (event.create_revision == event.revision) != (happened.create_revision == happened.revision):
-        wrong.append(
-            f"watch history: {event.key!r} at revision {event.revision} was created at {happened.create_revision}, said: {event.create_revision}"
-        )
+        yield Broken("history", f"{at} was created at {happened.create_revision}, said: {event.create_revision}", event.revision, event.key)
     is_lost = event.previous is None and event.revision - 1 <= record.compacted
     if record.with_previous and event.previous != happened.previous and not is_lost:
-        wrong.append(f"watch history: {event.key!r} at revision {event.revision} was {happened.previous!r} before, said: {event.previous!r}")
-    return wrong
+        yield Broken("history", f"{at} was {happened.previous!r} before, said: {event.previous!r}", event.revision, event.key)

@@ -62,10 +62,17 @@ def check(history: Sequence[Operation], model: Model = register, initial: Any = 
     for operation in history:
         by_key.setdefault(operation.key, []).append(operation)
     for key, operations in by_key.items():
-        refused = _check_one(operations, model, initial)
+        refused = refusal(operations, model, initial)
         if refused is not None:
-            return f"key {key!r}: {refused}"
+            return f"key {key!r}: {refused.words}"
     return None
+
+
+class Refusal(NamedTuple):
+    """The first answer that no order explains."""
+
+    operation: Operation
+    words: str
 
 
 # A possibility: the state, and which of the operations under way have happened already (a set of bits). A return is explained by
@@ -73,7 +80,8 @@ def check(history: Sequence[Operation], model: Model = register, initial: Any = 
 _Possibility = tuple[Any, int]
 
 
-def _check_one(operations: Sequence[Operation], model: Model, initial: Any) -> str | None:
+def refusal(operations: Sequence[Operation], model: Model = register, initial: Any = None) -> Refusal | None:
+    """Of the operations of one key. Raises UndecidedError."""
     ordered = sorted(operations, key=lambda each: each.call)
     # At one instant calls come before returns: what touches is concurrent.
     events = [(each.call, 0, place) for place, each in enumerate(ordered)]
@@ -90,7 +98,7 @@ def _check_one(operations: Sequence[Operation], model: Model, initial: Any) -> s
         before = possible
         possible = _smallest(_explained(before, place, under_way, unknown, model), unknown)
         if not possible:
-            return _told(ordered[place], before, under_way.values())
+            return Refusal(ordered[place], _told(ordered[place], before, under_way.values()))
         del under_way[place]
     return None
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from harness.watch_checks import Event, Record, Response, Segment, check, history_of
+from kubette.cli.check.watch_checks import Event, Record, Response, Segment, check, history_of
 
 HISTORY = history_of(
     [

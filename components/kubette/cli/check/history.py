@@ -1,0 +1,259 @@
+"""Pure: a history: what clients asked and were answered, what watches showed, what was seen of the cluster. As a file it is one JSON object a line.
+
+Times are seconds since the recording began. Judging needs nothing but this, so that a history can be kept and judged again anywhere.
+"""
+
+import json
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+FORMAT = 1
+ETCD, API = "etcd", "api"
+WRITES, LISTS = ("put", "cas", "delete"), ("list", "peek")
+
+
+class HistoryError(ValueError):
+    """The text is no history; the words say where."""
+
+
+class Begin(NamedTuple):
+    """The first line. `started` is the Unix time."""
+
+    format: int
+    cluster: str = ""
+    started: float = 0.0
+
+
+class Call(NamedTuple):
+    """A register's operation (see `linearizability.Operation`), or a read of all keys: `list`, or `peek`, which may be old.
+
+    `revision` is where the store was when the call took effect, 0 if it did not say.
+    """
+
+    store: str
+    client: str
+    kind: str
+    call: float
+    ret: float | None = None
+    key: str = ""
+    argument: Any = None
+    result: Any = None
+    revision: int = 0
+
+    @property
+    def may_have_changed(self) -> bool:
+        return self.kind in WRITES and (self.ret is None or self.kind == "put" or self.result not in (0, False))
+
+    @property
+    def value(self) -> str | None:
+        """What a write leaves."""
+        value: str | None = self.argument[1] if self.kind == "cas" else self.argument
+        return value
+
+
+class Opened(NamedTuple):
+    """A watch begins, or goes on, at a server: it asks for the changes from revision `start` on."""
+
+    store: str
+    watch: str
+    time: float
+    server: str
+    start: int
+
+
+class Shown(NamedTuple):
+    """One message of a watch; without events a bookmark. An event is (revision, key, value, revision of creation, previous value)."""
+
+    store: str
+    watch: str
+    time: float
+    revision: int
+    events: Sequence[Sequence[Any]]
+
+
+class Overdue(NamedTuple):
+    """A watch was silent about a write, long after its server had shown that to a reader."""
+
+    store: str
+    watch: str
+    time: float
+    revision: int
+
+
+class Look(NamedTuple):
+    """One look at the cluster for a promise. Each of `wrong` is lines, the first of which says what; `unseen` is what could not be looked at, and why."""
+
+    promise: str
+    time: float
+    seen: str = ""
+    wrong: Sequence[Sequence[str]] = ()
+    unseen: Sequence[str] = ()
+
+
+class Fault(NamedTuple):
+    """What `kubette chaos` did meanwhile."""
+
+    time: float
+    what: str
+
+
+class End(NamedTuple):
+    """The last line: without it calls that were under way are missing, and their effects would look invented."""
+
+    time: float
+
+
+Line = Begin | Call | Opened | Shown | Overdue | Look | Fault | End
+_TYPES: dict[str, Any] = {kind.__name__.lower(): kind for kind in (Begin, Call, Opened, Shown, Overdue, Look, Fault, End)}
+
+
+@dataclass(slots=True)
+class History:
+    begin: Begin
+    calls: list[Call] = field(default_factory=list)
+    watched: list[Opened | Shown | Overdue] = field(default_factory=list)
+    looks: list[Look] = field(default_factory=list)
+    faults: list[Fault] = field(default_factory=list)
+    duration_s: float = 0.0
+
+
+def keys_of(register: str) -> tuple[str, ...]:
+    """A register whose name ends with a slash is two keys, which transactions keep alike: half a transaction would show."""
+    return (register + "a", register + "b") if register.endswith("/") else (register,)
+
+
+def register_of(key: str) -> str:
+    return key[:-1] if key[-2:] in ("/a", "/b") else key
+
+
+def encode(line: Line) -> str:
+    return json.dumps({"type": type(line).__name__.lower(), **line._asdict()}, separators=(",", ":")) + "\n"
+
+
+def parse(texts: Iterable[str]) -> History:
+    """Raises HistoryError."""
+    history, has_ended = None, False
+    watches: set[tuple[str, str]] = set()
+    for number, text in enumerate(texts, 1):
+        if not text.strip():
+            continue
+        try:
+            line = _decode(text)
+            if has_ended or isinstance(line, Begin) != (history is None):
+                raise HistoryError('a history has one line of the type "begin", its first, and one of the type "end", its last')
+            if isinstance(line, Begin) and line.format != FORMAT:
+                raise HistoryError(f"format {line.format} is not known to this release, which reads format {FORMAT}")
+            if isinstance(line, Shown | Overdue) and (line.store, line.watch) not in watches:
+                raise HistoryError(f'watch "{line.watch}" was not opened')
+        except HistoryError as error:
+            raise HistoryError(f"line {number}: {error}") from None
+        if isinstance(line, Begin):
+            history = History(line)
+            continue
+        assert history is not None
+        if isinstance(line, Call):
+            history.calls.append(line)
+        elif isinstance(line, Look):
+            history.looks.append(line)
+        elif isinstance(line, Fault):
+            history.faults.append(line)
+        elif isinstance(line, End):
+            history.duration_s, has_ended = line.time, True
+        else:
+            watches.add((line.store, line.watch))
+            history.watched.append(line)
+    if history is None or not has_ended:
+        raise HistoryError("it is empty" if history is None else 'it has no line of the type "end": the recording was cut off')
+    return history
+
+
+def _decode(text: str) -> Line:
+    try:
+        fields = json.loads(text)
+    except (ValueError, RecursionError):
+        fields = None
+    if not isinstance(fields, dict):
+        raise HistoryError("not a JSON object")
+    kind = _TYPES.get(str(fields.pop("type", "")))
+    if kind is None:
+        raise HistoryError(f'"type" must be one of {", ".join(_TYPES)}')
+    for name, value in fields.items():
+        if name not in kind._fields:
+            raise HistoryError(f'unknown field "{name}"')
+        if not _FIELDS.get(name, _is_text)(value):
+            raise HistoryError(f'"{name}" cannot be {json.dumps(value)[:60]}')
+    for name in kind._fields:
+        if name not in fields and name not in kind._field_defaults:
+            raise HistoryError(f'"{name}" is missing')
+    line: Line = kind(**fields)
+    if isinstance(line, Call):
+        _check_call(line)
+    return line
+
+
+def _check_call(call: Call) -> None:
+    is_argument, is_result = _KINDS[call.kind]
+    if not is_argument(call.argument):
+        raise HistoryError(f"the argument of a {call.kind} cannot be {json.dumps(call.argument)[:60]}")
+    if call.ret is not None and not is_result(call.result):
+        raise HistoryError(f"the result of a {call.kind} cannot be {json.dumps(call.result)[:60]}")
+    if call.ret is not None and call.ret < call.call:
+        raise HistoryError("it returned before it was called")
+
+
+_Test = Callable[[Any], bool]
+
+
+def _is_text(value: Any) -> bool:
+    return isinstance(value, str) and not any("\ud800" <= letter <= "\udfff" for letter in ("" if value.isascii() else value))
+
+
+def _is_value(value: Any) -> bool:
+    return value is None or _is_text(value)
+
+
+def _is_revision(value: Any) -> bool:
+    return type(value) is int and 0 <= value < 1 << 63
+
+
+def _is_time(value: Any) -> bool:
+    return type(value) in (int, float) and abs(value) < 1e12
+
+
+def _is_nothing(value: Any) -> bool:
+    return value is None
+
+
+def _is_state(value: Any) -> bool:
+    return isinstance(value, dict) and all(map(_is_text, (*value, *value.values())))
+
+
+def _list_of(test: _Test) -> _Test:
+    return lambda value: isinstance(value, list) and all(map(test, value))
+
+
+def _row_of(*tests: _Test) -> _Test:
+    return lambda value: isinstance(value, list) and len(value) == len(tests) and all(test(each) for test, each in zip(tests, value, strict=True))
+
+
+# Of each kind of call: its argument, its result.
+_KINDS: dict[str, tuple[_Test, _Test]] = {
+    "get": (_is_nothing, _is_value),
+    "put": (_is_text, _is_nothing),
+    "cas": (_row_of(_is_value, _is_text), lambda value: isinstance(value, bool)),
+    "delete": (_is_nothing, _is_time),
+    **dict.fromkeys(LISTS, (_is_nothing, _is_state)),
+}
+# All others are texts.
+_FIELDS: dict[str, _Test] = {
+    **dict.fromkeys(("format", "revision", "start"), _is_revision),
+    **dict.fromkeys(("started", "time", "call"), _is_time),
+    **dict.fromkeys(("argument", "result"), lambda _: True),
+    "ret": lambda value: value is None or _is_time(value),
+    "store": lambda value: value in (ETCD, API),
+    "kind": lambda value: _is_text(value) and value in _KINDS,
+    "events": _list_of(_row_of(_is_revision, _is_text, _is_value, _is_revision, _is_value)),
+    "wrong": _list_of(lambda lines: bool(lines) and _list_of(_is_text)(lines)),
+    "unseen": _list_of(_is_text),
+}

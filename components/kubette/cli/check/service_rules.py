@@ -1,0 +1,117 @@
+"""Pure: where a node's rules lead a Service's addresses, against where its EndpointSlices say that they should.
+
+What should be is worked out here anew, not by kube-proxy's code: a mistake there would be on both sides.
+"""
+
+import itertools
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+Object = dict[str, Any]
+Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp :30080", to endpoints' "address:port"
+
+
+class Wanted(NamedTuple):
+    """With hints, or traffic that stays on the node, several answers are right: all of `must`, and nothing but `may`."""
+
+    service: str
+    must: set[str]
+    may: set[str]
+    needs_any: bool
+
+
+def misfits(node: str, routes: Routes, services: Iterable[Object], slices: Sequence[Object]) -> dict[str, list[str]]:
+    """As `Sight.wrong`."""
+    wanted = dict(_wanted(node, services, slices))
+    wrong = {}
+    for entrance in sorted({*wanted, *routes}):
+        found, want = set(routes.get(entrance, ())), wanted.get(entrance)
+        leads = f"the rules lead to {_listed(found)}"
+        if want is None:
+            if found:
+                wrong[f"{node} has rules for {entrance}, which is no Service's"] = [leads]
+        elif not want.must <= found <= want.may or (want.needs_any and not found):
+            wrong[f"{node} leads {entrance} of Service {want.service} astray"] = [leads, f"its EndpointSlices say {_listed(want.may)}"]
+    return wrong
+
+
+def _listed(endpoints: set[str]) -> str:
+    return ", ".join(sorted(endpoints)) or "nothing"
+
+
+def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> Iterator[tuple[str, Wanted]]:
+    by_service: dict[str, list[Object]] = {}
+    for each in slices:
+        labels = each["metadata"].get("labels") or {}
+        if each["addressType"] == "IPv4" and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
+            by_service.setdefault(f"{each['metadata']['namespace']}/{labels.get('kubernetes.io/service-name')}", []).append(each)
+    for service in services:
+        spec, name = service["spec"], f"{service['metadata']['namespace']}/{service['metadata']['name']}"
+        if spec.get("clusterIP") in (None, "", "None") or not _is_ours(service["metadata"].get("labels") or {}):
+            continue
+        ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+        outside = [*(spec.get("externalIPs") or ()), *(each["ip"] for each in ingress if each.get("ip") and each.get("ipMode", "VIP") == "VIP")]
+        for port in spec.get("ports") or ():
+            endpoints = list(_endpoints(port, by_service.get(name, ())))
+            everywhere, here = _usable(endpoints), _usable([each for each in endpoints if each[1].get("nodeName") == node])
+            has_hints = any(endpoint.get("hints") for _, endpoint in endpoints)
+            spread = Wanted(name, set() if has_hints else everywhere, everywhere, bool(everywhere))
+            protocol = port.get("protocol", "TCP").lower()
+            is_local = spec.get("internalTrafficPolicy") == "Local"
+            yield f"{protocol} {spec['clusterIP']}:{port['port']}", Wanted(name, here, here, False) if is_local else spread
+            # Where strangers are kept on the node, its own pods may still be led anywhere.
+            external = Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
+            yield from ((f"{protocol} {address}:{port['port']}", external) for address in outside if ":" not in address)
+            if port.get("nodePort"):
+                yield f"{protocol} :{port['nodePort']}", external
+
+
+def _is_ours(labels: Mapping[str, str]) -> bool:
+    return "service.kubernetes.io/service-proxy-name" not in labels
+
+
+def _endpoints(port: Object, slices: Iterable[Object]) -> Iterator[tuple[str, Object]]:
+    for each in slices:
+        for own in each.get("ports") or ():
+            if own.get("port") and (own.get("name") or "", own.get("protocol", "TCP")) == (port.get("name") or "", port.get("protocol", "TCP")):
+                yield from ((f"{address}:{own['port']}", endpoint) for endpoint in each.get("endpoints") or () for address in endpoint["addresses"])
+
+
+def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
+    """The ready ones; without any, those that terminate and still serve."""
+    conditions = [(where, endpoint.get("conditions") or {}) for where, endpoint in endpoints]
+    ready = {where for where, each in conditions if each.get("ready") is not False}
+    return ready or {where for where, each in conditions if each.get("serving") and each.get("terminating")}
+
+
+def reached(chain: str, jumps: Mapping[str, Iterable[str]], destinations: Mapping[str, Iterable[str]]) -> tuple[set[str], list[str]]:
+    """The chains that a packet may pass from this one on, and where it may end."""
+    passed, fresh = {chain}, {chain}
+    while fresh := {following for each in fresh for following in jumps.get(each, ())} - passed:
+        passed |= fresh
+    return passed, sorted({where for each in passed for where in destinations.get(each, ())})
+
+
+def of_iptables(saved: str) -> Routes:
+    """By what `iptables-save -t nat` prints."""
+    jumps: dict[str, list[str]] = {}
+    destinations: dict[str, list[str]] = {}
+    entrances = []
+    for line in saved.splitlines():
+        words = re.sub(r'--comment "[^"]*"', "", line).split()
+        rule = dict(itertools.pairwise(words))
+        if not line.startswith("-A ") or "-j" not in rule:
+            continue
+        jumps.setdefault(rule["-A"], []).append(rule["-j"])
+        if rule["-j"] == "DNAT":
+            destinations.setdefault(rule["-A"], []).append(rule.get("--to-destination", ""))
+        if rule["-A"] in ("KUBE-SERVICES", "KUBE-NODEPORTS") and "--dport" in rule:
+            address = rule.get("-d", "").removesuffix("/32") if rule["-A"] == "KUBE-SERVICES" else ""
+            entrances.append((rule["-A"], f"{rule.get('-p')} {address}:{rule['--dport']}", rule["-j"]))
+    hooked = reached("PREROUTING", jumps, {})[0] & reached("OUTPUT", jumps, {})[0]
+    routes: Routes = {}
+    for chain, entrance, target in entrances:
+        if chain in hooked:
+            routes.setdefault(entrance, []).extend(reached(target, jumps, destinations)[1])
+    return routes
