@@ -18,14 +18,14 @@ from kubette.component_base import http_server, logs, metrics, process_metrics, 
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
-from kubette.kube_apiserver import compactor, config, identity, request_metrics, serving_cert
-from kubette.kube_apiserver.admission import plugins
+from kubette.kube_apiserver import admission_plugins, compactor, config, identity, request_metrics, serving_cert
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue import built_in
+from kubette.kube_apiserver.catalogue.cache_lister import CacheLister
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.core import Core
@@ -43,9 +43,8 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.flow_control import controller as flow_controller
 from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.healthz import Check, Health
-from kubette.kube_apiserver.lister import CacheLister
-from kubette.kube_apiserver.node_proxy import Dialer
 from kubette.kube_apiserver.non_resources import NonResources
+from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.server import Server
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
@@ -101,7 +100,7 @@ class App:
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry))
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
         self.webhooks = WebhookClient(resolver)
-        chain = plugins.build(
+        chain = admission_plugins.build(
             lister,
             lister,
             self.identity.authorizer,

@@ -12,7 +12,7 @@ from kubette.apimachinery import timestamps
 from kubette.apimachinery.protobuf import Decoder
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
-from kubette.kube_apiserver.admission.interfaces import Chain, Lister
+from kubette.kube_apiserver.admission.interfaces import Chain
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
@@ -24,7 +24,8 @@ from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.filters.negotiation import PLAIN, Form
 from kubette.kube_apiserver.identity import Identity
 from kubette.kube_apiserver.kinds.strategy import Context
-from kubette.kube_apiserver.node_proxy import Dialer
+from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock

@@ -9,12 +9,12 @@ import orjson
 from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth import authenticators, legacy_tokens, rbac
 from kubette.kube_apiserver.auth.interfaces import NO_OPINION, Authenticator, Authorizer, AuthzAttributes, Credentials, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.auth.node import NodeAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.lister import Lister
 
 log = logs.logger(__name__)
 

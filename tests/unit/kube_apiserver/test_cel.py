@@ -12,7 +12,7 @@ import pytest
 
 from harness import api_in_process, apiserver, cel_questions
 from harness.cel_questions import CONFIG_MAPS, DRY, Policies, config_map, until
-from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ import pytest
 from multidict import MultiDict
 
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.subresources import kubelet_location as location
+from kubette.kube_apiserver.proxying import kubelet_location as location
 
 POD = {"metadata": {"name": "web", "namespace": "d"}, "spec": {"nodeName": "n", "containers": [{"name": "a"}, {"name": "b"}]}}
 

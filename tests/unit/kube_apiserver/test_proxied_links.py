@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.kube_apiserver.subresources.proxied_links import moved, rewritten
+from kubette.kube_apiserver.proxying.proxied_links import moved, rewritten
 
 HOST, PREFIX = "10.244.1.2:80", "/api/v1/namespaces/d/services/web/proxy"
 

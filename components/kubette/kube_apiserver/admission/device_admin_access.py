@@ -6,7 +6,8 @@ Upstream does this in the validation of claims, so it cannot be switched off. He
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta, status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
+from kubette.kube_apiserver.lister import Lister
 
 LABEL = "resource.kubernetes.io/admin-access"
 

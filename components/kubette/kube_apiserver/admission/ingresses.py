@@ -1,7 +1,8 @@
 """DefaultIngressClass: an Ingress that names no class gets the default one."""
 
 from kubette.kube_apiserver.admission.defaults import newest_default
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
+from kubette.kube_apiserver.lister import Lister
 
 _DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 _OLD_WAY = "kubernetes.io/ingress.class"  # an annotation that named the class before there was a field

@@ -3,7 +3,8 @@
 from typing import Any
 
 from kubette.kube_apiserver.admission import limit_range
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 
 class LimitRanger(Plugin):

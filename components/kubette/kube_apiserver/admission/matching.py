@@ -5,7 +5,8 @@ from typing import Any
 
 from kubette.apimachinery import meta, selectors, status
 from kubette.kube_apiserver.admission import rules
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Version
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Version
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

@@ -1,7 +1,8 @@
 """NamespaceLifecycle: nothing is created in a namespace that is missing or going; the built-in ones stay."""
 
 from kubette.apimachinery import status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 _IMMORTAL = ("default", "kube-system", "kube-public")
 

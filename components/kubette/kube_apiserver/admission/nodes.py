@@ -3,9 +3,10 @@
 from typing import Any
 
 from kubette.api.pod_references import references
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.node import node_name
+from kubette.kube_apiserver.lister import Lister
 
 _NOT_READY_TAINT = {"effect": "NoSchedule", "key": "node.kubernetes.io/not-ready"}
 # Labels below kubernetes.io and k8s.io that a kubelet may set on its own Node.

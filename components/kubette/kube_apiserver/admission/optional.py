@@ -4,8 +4,9 @@ from typing import Any
 
 from kubette.api.pod_containers import all_containers, without_ephemeral
 from kubette.apimachinery import status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ensure, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ensure, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
+from kubette.kube_apiserver.lister import Lister
 
 _HOSTNAME = "kubernetes.io/hostname"
 _NODE_SELECTOR = "scheduler.alpha.kubernetes.io/node-selector"

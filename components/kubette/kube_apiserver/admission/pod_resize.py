@@ -2,7 +2,8 @@
 
 from kubette.api import pod_resources
 from kubette.apimachinery import meta, quantity, status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 SINCE_MINOR = 36
 

@@ -3,7 +3,8 @@
 from typing import Any
 
 from kubette.apimachinery import codec
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from kubette.api.pod_containers import without_ephemeral
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 _TOKEN_VOLUME = "kube-api-access-"
 _TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"

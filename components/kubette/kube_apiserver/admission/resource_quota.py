@@ -17,7 +17,8 @@ from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, Writer, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, Writer, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

@@ -3,8 +3,9 @@
 from typing import Any
 
 from kubette.api import pod_resources
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
+from kubette.kube_apiserver.lister import Lister
 
 
 class RuntimeClass(OnPodCreate):

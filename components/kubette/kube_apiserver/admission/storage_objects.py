@@ -4,7 +4,8 @@ from typing import Any
 
 from kubette.apimachinery import quantity
 from kubette.kube_apiserver.admission.defaults import newest_default
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.kube_apiserver.lister import Lister
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 _FINALIZERS = {

@@ -1,6 +1,7 @@
 """PodTopologyLabels: a pod knows the zone and region of its node by its own labels (upstream: plugin/pkg/admission/podtopologylabels)."""
 
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
+from kubette.kube_apiserver.lister import Lister
 
 LABELS = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 

@@ -4,7 +4,7 @@ import ipaddress
 from typing import Any
 
 from kubette.apimachinery import meta
-from kubette.kube_apiserver.admission.interfaces import Lister
+from kubette.kube_apiserver.lister import Lister
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 

@@ -11,7 +11,6 @@ from kubette.component_base import config_file
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Histogram
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.interfaces import (
     ALL_AUTHENTICATED,
@@ -22,6 +21,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     Unauthorized,
     UserInfo,
 )
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _CERTIFICATE_CACHE = 1024  # the same few clients come again and again; parsing costs more than the request

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from kubette.apimachinery import meta, timestamps
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth.interfaces import Unauthorized, UserInfo
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Object = dict[str, Any]

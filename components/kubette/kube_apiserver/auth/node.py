@@ -6,9 +6,9 @@ Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references i
 from typing import Any
 
 from kubette.api.pod_references import references
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth import default_roles, rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, AuthzAttributes, Decision, UserInfo, Verdict
+from kubette.kube_apiserver.lister import Lister
 
 NODE_PREFIX = "system:node:"
 NODES_GROUP = "system:nodes"

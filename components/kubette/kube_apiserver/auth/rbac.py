@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, PRIVILEGED_GROUP, AuthzAttributes, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac_rules import Rule
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

@@ -12,10 +12,10 @@ from typing import Any
 
 from kubette.component_base import private_keys
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo
 from kubette.kube_apiserver.auth.legacy_tokens import LegacyTokens, is_legacy
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 MIN_EXPIRATION_S = 600

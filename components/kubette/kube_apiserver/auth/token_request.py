@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.apimachinery import field_errors, status, timestamps
-from kubette.kube_apiserver.admission.interfaces import Lister
 from kubette.kube_apiserver.auth.service_account_tokens import MAX_EXPIRATION_S, MIN_EXPIRATION_S, TokenIssuer
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 _DEFAULT_EXPIRATION_S = 3600

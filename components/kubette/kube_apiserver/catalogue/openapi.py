@@ -17,6 +17,7 @@ import orjson
 from kubette.api.kinds import Kind, KindTable, Subresource
 from kubette.apimachinery import schema
 from kubette.apimachinery.gvk import GroupVersionKind
+from kubette.apimachinery.object_meta import OBJECT_META
 from kubette.kube_apiserver.catalogue import enumerations, openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 
@@ -31,7 +32,6 @@ _FORMAT = "3"
 
 _CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
 
-OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 LIST_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta"
 _STATUS = "io.k8s.apimachinery.pkg.apis.meta.v1.Status"
 _PATCH = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch"

@@ -8,7 +8,7 @@ import random
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import meta
-from kubette.kube_apiserver.admission.interfaces import Lister
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

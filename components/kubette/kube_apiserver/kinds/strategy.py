@@ -10,12 +10,12 @@ from typing import Any
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, go_structs, meta, names
+from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column
-from kubette.kube_apiserver.kinds.shared import gated_fields, object_meta, wording
+from kubette.kube_apiserver.kinds.shared import gated_fields, wording
 
 Object = dict[str, Any]
 NameCheck = Callable[[str], list[str]]

@@ -13,8 +13,8 @@ from kubette.api import conversions
 from kubette.api.kinds import KINDS
 from kubette.apimachinery import codec, protobuf, status
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.extensions.custom_resources import v1beta1
 from kubette.kube_apiserver.kinds import lookup
+from kubette.kube_apiserver.kinds.apiextensions import v1beta1
 
 Object = dict[str, Any]
 

@@ -9,9 +9,9 @@ from kubette.component_base import http1, tls
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.node_proxy import connect
+from kubette.kube_apiserver.proxying.kubelet_location import Location
+from kubette.kube_apiserver.proxying.node_proxy import connect
 from kubette.kube_apiserver.storage.record import Record
-from kubette.kube_apiserver.subresources.kubelet_location import Location
 from kubette.kube_apiserver.verbs import render
 
 Object = dict[str, Any]

@@ -5,13 +5,12 @@ from typing import Any
 from aiohttp import web
 
 from kubette.apimachinery import meta, status
-from kubette.kube_apiserver import node_proxy
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.proxying import kubelet_location, node_proxy
+from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.request_info import is_true
-from kubette.kube_apiserver.subresources import kubelet_location
-from kubette.kube_apiserver.subresources.kubelet_location import Location
 from kubette.kube_apiserver.verbs import write
 
 Object = dict[str, Any]

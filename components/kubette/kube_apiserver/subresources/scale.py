@@ -7,8 +7,8 @@ from kubette.apimachinery import apply, field_errors, meta, selectors, status, v
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.extensions.custom_resources import scale_paths
-from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
+from kubette.kube_apiserver.custom_schemas import scale_paths
+from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
 from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove

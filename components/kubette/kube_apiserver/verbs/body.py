@@ -7,7 +7,7 @@ from kubette.apimachinery import codec, go_values, protobuf, status, validation
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.extensions.custom_resources import type_meta
+from kubette.kube_apiserver.custom_schemas import type_meta
 from kubette.kube_apiserver.filters import bodies
 
 Object = dict[str, Any]

@@ -12,9 +12,9 @@ from kubette.apimachinery import codec, field_errors, meta, protobuf, status, ti
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.extensions.custom_resources import conditions
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, hooks, options, persist, render, write

@@ -11,7 +11,7 @@ from kubette.apimachinery import apply, codec, field_errors, go_values, meta, pa
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.extensions.custom_resources import keywords, type_meta
+from kubette.kube_apiserver.custom_schemas import keywords, type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove

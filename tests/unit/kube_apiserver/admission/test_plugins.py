@@ -10,8 +10,8 @@ from kubette.apimachinery.status import ApiError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver import config
-from kubette.kube_apiserver.admission import nodes, optional, plugins, pod_tolerations
+from kubette.kube_apiserver import admission_plugins, config
+from kubette.kube_apiserver.admission import nodes, optional, pod_tolerations
 from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import OwnerReferencesPermissionEnforcement
@@ -326,7 +326,7 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
 
     options = config.flag_set().parse(argv)
     unused: Any = None
-    return plugins.build(
+    return admission_plugins.build(
         Objects(), Objects(), Nobody(), None, options, FeatureGates(release), 37, Registry(), webhooks=unused, catalogue=unused, ensure=unused
     )
 

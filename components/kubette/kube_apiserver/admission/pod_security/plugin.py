@@ -8,10 +8,11 @@ from kubette.apimachinery import meta, status
 from kubette.component_base import metrics
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration as files
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pod_security import checks, configuration, policy
 from kubette.kube_apiserver.admission.pod_security.configuration import Configuration
 from kubette.kube_apiserver.admission.pod_security.policy import PREFIX, PRIVILEGED, Policy, Standard
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

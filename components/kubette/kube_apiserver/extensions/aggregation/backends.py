@@ -12,9 +12,9 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
 from kubette.kube_apiserver.extensions import connections, services
-from kubette.kube_apiserver.extensions.aggregation.conditions import Availability
 from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.services import Address, Resolver
+from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
 
 log = logs.logger(__name__)
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 from aiohttp import web
 
-from kubette.kube_apiserver import node_proxy
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.extensions import services
@@ -16,7 +15,8 @@ from kubette.kube_apiserver.extensions.aggregation.controller import Aggregator
 from kubette.kube_apiserver.extensions.connections import BadCredentials
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.subresources.kubelet_location import Location
+from kubette.kube_apiserver.proxying import node_proxy
+from kubette.kube_apiserver.proxying.kubelet_location import Location
 
 
 class Proxy:

@@ -7,8 +7,8 @@ from kubette.kube_apiserver.bootstrap import objects
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue.discovery import CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY
 from kubette.kube_apiserver.core import Core
-from kubette.kube_apiserver.extensions.aggregation import conditions
-from kubette.kube_apiserver.extensions.aggregation.conditions import Availability
+from kubette.kube_apiserver.kinds.apiregistration import conditions
+from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
 
 Object = dict[str, Any]
 

@@ -1,6 +1,5 @@
-"""Custom resources (upstream's apiextensions-apiserver).
+"""Custom resources (upstream's apiextensions-apiserver). What their schemas mean is in `custom_schemas`.
 
-Of a definition: `structure`, `schema_checks`, `default_checks` say whether its schemas are sound, `conditions` what its status is, `definitions` what it
-adds to the catalogue. Of an object: `decoding` prunes and defaults, `values` and `markers` validate, `conversion` changes its version.
+`definitions` says what a CustomResourceDefinition adds to the catalogue, `conversion` changes an object's version.
 `serving` follows the definitions in etcd, `controller` writes their status and empties them.
 """

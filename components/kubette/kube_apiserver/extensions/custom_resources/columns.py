@@ -4,8 +4,8 @@ from functools import cache
 from typing import Any
 
 from kubette.apimachinery import jsonpath, schema, timestamps
-from kubette.kube_apiserver.catalogue.openapi import OBJECT_META
-from kubette.kube_apiserver.extensions.custom_resources import keywords
+from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.kube_apiserver.custom_schemas import keywords
 
 Object = dict[str, Any]
 

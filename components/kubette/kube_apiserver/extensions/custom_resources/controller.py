@@ -13,9 +13,10 @@ from kubette.component_base import logs
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Core
-from kubette.kube_apiserver.extensions.custom_resources import conditions, keywords
-from kubette.kube_apiserver.extensions.custom_resources.conditions import CLEANUP_FINALIZER, Condition
+from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.extensions.custom_resources.serving import GROUP, RESOURCE, RESYNC_S, Serving
+from kubette.kube_apiserver.kinds.apiextensions import conditions
+from kubette.kube_apiserver.kinds.apiextensions.conditions import CLEANUP_FINALIZER, Condition
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)

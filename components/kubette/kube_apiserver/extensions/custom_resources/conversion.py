@@ -12,8 +12,9 @@ from typing import Any
 from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
-from kubette.kube_apiserver.extensions.custom_resources import keywords, reviews
-from kubette.kube_apiserver.extensions.custom_resources.decoding import Decoder
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.custom_schemas.decoding import Decoder
+from kubette.kube_apiserver.extensions.custom_resources import reviews
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, WebhookError
 from kubette.kube_apiserver.storage.record import Record
 

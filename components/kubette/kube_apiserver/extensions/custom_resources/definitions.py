@@ -10,11 +10,13 @@ from kubette.apimachinery import gvk, meta
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.openapi import Published
-from kubette.kube_apiserver.extensions.custom_resources import conditions, keywords, merging, published
+from kubette.kube_apiserver.custom_schemas import keywords, merging
+from kubette.kube_apiserver.custom_schemas.decoding import Decoder
+from kubette.kube_apiserver.extensions.custom_resources import published
 from kubette.kube_apiserver.extensions.custom_resources.conversion import Converter, VersionCodec
-from kubette.kube_apiserver.extensions.custom_resources.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
+from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.storage.store import Store
 
 Object = dict[str, Any]

@@ -6,9 +6,10 @@ Version 2 has no words for null or for alternatives, and clients that read it re
 from typing import Any
 
 from kubette.api.kinds import Kind
-from kubette.kube_apiserver.catalogue.openapi import LIST_META, OBJECT_META, V2_SCHEMAS
-from kubette.kube_apiserver.extensions.custom_resources import keywords
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
+from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.kube_apiserver.catalogue.openapi import LIST_META, V2_SCHEMAS
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
 Object = dict[str, Any]
 

@@ -3,14 +3,12 @@
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.apimachinery import go_values
+from kubette.apimachinery import go_values, object_meta
 from kubette.apimachinery.field_errors import show
-from kubette.kube_apiserver.extensions.custom_resources import keywords
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
 
 Object = dict[str, Any]
-
-VERSIONS = ("v1", "v1beta1")
 
 
 class BadAnswer(Exception):
@@ -18,7 +16,7 @@ class BadAnswer(Exception):
 
 
 def request(understood: Sequence[str], uid: str, objects: list[Object], api_version: str) -> Object:
-    version = next((one for one in understood if one in VERSIONS), VERSIONS[0])
+    version = next((one for one in understood if one in REVIEW_VERSIONS), REVIEW_VERSIONS[0])
     asked = {"uid": uid, "desiredAPIVersion": api_version, "objects": objects}
     return {"kind": "ConversionReview", "apiVersion": f"apiextensions.k8s.io/{version}", "request": asked}
 

@@ -7,10 +7,10 @@ from typing import Any
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import meta
+from kubette.apimachinery.object_meta import OBJECT_META
 from kubette.apimachinery.schema import ANY
 from kubette.component_base import logs
 from kubette.kube_apiserver.catalogue.live import Catalogue
-from kubette.kube_apiserver.catalogue.openapi import OBJECT_META
 from kubette.kube_apiserver.extensions.custom_resources import definitions
 from kubette.kube_apiserver.extensions.custom_resources.definitions import Versions
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient

@@ -4,16 +4,16 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from kubette.api.kinds import Kind
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import field_errors, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.extensions.custom_resources import columns, keywords, markers, values
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
-from kubette.kube_apiserver.extensions.custom_resources.scale_paths import ScalePaths
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.custom_schemas import keywords, markers, values
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
+from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
+from kubette.kube_apiserver.extensions.custom_resources import columns
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 if TYPE_CHECKING:
-    from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+    from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 Object = dict[str, Any]
 
@@ -46,7 +46,7 @@ class CustomStrategy(Strategy):
 
     @cached_property
     def _rules(self) -> "Rules":
-        from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+        from kubette.kube_apiserver.expressions.schema_rules import Rules
 
         return Rules(self._schema, minor=self.minor)
 

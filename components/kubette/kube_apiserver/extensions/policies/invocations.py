@@ -5,14 +5,15 @@ from typing import Any, NamedTuple
 from kubette.apimachinery import gvk, meta, status
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission import matching
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Version
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Version
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.live import Catalogue
-from kubette.kube_apiserver.extensions.cel.admission import Inputs
+from kubette.kube_apiserver.expressions.admission import Inputs
 from kubette.kube_apiserver.extensions.policies import params
 from kubette.kube_apiserver.extensions.policies.params import Misconfigured
 from kubette.kube_apiserver.extensions.policies.policy import Policy
+from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 

@@ -8,14 +8,15 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Version, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Version, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.catalogue.live import Catalogue
-from kubette.kube_apiserver.extensions.cel.admission import OutOfBudget, evaluate
-from kubette.kube_apiserver.extensions.cel.match_conditions import ConditionError, matches
+from kubette.kube_apiserver.expressions.admission import OutOfBudget, evaluate
+from kubette.kube_apiserver.expressions.match_conditions import ConditionError, matches
 from kubette.kube_apiserver.extensions.policies import patches
 from kubette.kube_apiserver.extensions.policies.check_metrics import CheckMetrics
 from kubette.kube_apiserver.extensions.policies.invocations import Denial, Invocation, Invocations
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Object = dict[str, Any]

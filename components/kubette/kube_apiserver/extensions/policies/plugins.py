@@ -4,10 +4,11 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from kubette.component_base.metrics import Registry
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.admission.matching import GROUP
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.catalogue.live import Catalogue
+from kubette.kube_apiserver.lister import Lister
 
 if TYPE_CHECKING:
     from kubette.kube_apiserver.extensions.policies.mutating import Mutator

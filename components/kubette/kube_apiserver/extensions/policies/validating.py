@@ -7,12 +7,13 @@ import orjson
 from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.extensions.policies.check_metrics import CheckMetrics
 from kubette.kube_apiserver.extensions.policies.invocations import Denial, Invocation, Invocations
 from kubette.kube_apiserver.extensions.policies.verdict import Failure, Verdict, compute_verdict
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Object = dict[str, Any]

@@ -16,13 +16,14 @@ from kubette.apimachinery import meta, patch, status
 from kubette.component_base import logs
 from kubette.kube_apiserver.admission import configuration, matching
 from kubette.kube_apiserver.admission.configuration import ConfigurationError
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lister, Plugin, Version, forbidden
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, Version, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.extensions.webhooks import review
 from kubette.kube_apiserver.extensions.webhooks.client import UnusableClientConfig, WebhookClient, WebhookError
 from kubette.kube_apiserver.extensions.webhooks.credentials import Credentials
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
 from kubette.kube_apiserver.extensions.webhooks.review import NoVerdict, Verdict
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -86,8 +87,8 @@ class _Webhooks(Plugin):
     async def _meets_conditions(self, attrs: AdmissionAttributes, hook: Object, request: Object) -> bool:
         if not hook.get("matchConditions"):
             return True
-        from kubette.kube_apiserver.extensions.cel import match_conditions
-        from kubette.kube_apiserver.extensions.cel.admission import Inputs
+        from kubette.kube_apiserver.expressions import match_conditions
+        from kubette.kube_apiserver.expressions.admission import Inputs
 
         inputs = Inputs(request["object"], request["oldObject"], request, attrs.user, self._means.authorizer)
         try:

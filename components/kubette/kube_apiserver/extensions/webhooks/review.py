@@ -8,10 +8,10 @@ from kubette.apimachinery import codec, go_values, names, validation
 from kubette.apimachinery.field_errors import show
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
 
 Object = dict[str, Any]
 
-VERSIONS = ("v1", "v1beta1")
 JSON_PATCH = "JSONPatch"
 _V1 = "admission.k8s.io/v1"
 _TEXT = Schema("string")
@@ -46,7 +46,7 @@ class Verdict:
 
 
 def question(hook: Object, request: Object) -> Object:
-    version = next(one for one in hook["admissionReviewVersions"] if one in VERSIONS)
+    version = next(one for one in hook["admissionReviewVersions"] if one in REVIEW_VERSIONS)
     return {"kind": "AdmissionReview", "apiVersion": f"admission.k8s.io/{version}", "request": request}
 
 

@@ -1,8 +1,8 @@
 """Pure: MatchResources: which requests a policy or its binding is about."""
 
 from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.admission import rules
-from kubette.kube_apiserver.kinds.shared.object_meta import label_selector
 from kubette.kube_apiserver.kinds.shared.rules import Errors, all_of, each, struct, text, unique, word
 from kubette.kube_apiserver.kinds.strategy import Object
 

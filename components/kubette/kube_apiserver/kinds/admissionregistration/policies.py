@@ -65,7 +65,7 @@ class PolicyStrategy(Strategy):
     def _validate(self, obj: Object, stored: set[str]) -> Errors:
         from kubette.api.cel.admission import Compiler
         from kubette.api.cel.types import DYN
-        from kubette.kube_apiserver.extensions.cel.match_conditions import check_match_conditions
+        from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
         spec = obj["spec"]
         has_params = "paramKind" in spec

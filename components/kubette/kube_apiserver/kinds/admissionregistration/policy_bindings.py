@@ -3,9 +3,9 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
-from kubette.kube_apiserver.kinds.shared.object_meta import label_selector
 from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, Errors, optional, required, struct, text, word
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 

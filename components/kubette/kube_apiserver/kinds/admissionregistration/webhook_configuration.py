@@ -2,13 +2,11 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.admission import rules
-from kubette.kube_apiserver.extensions.webhooks import client_config
-from kubette.kube_apiserver.extensions.webhooks.review import VERSIONS
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.kinds.shared import client_config
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -73,7 +71,7 @@ def _webhook(hook: Object, path: str, stored: set[str], minor: int) -> Errors:
         errors += object_meta.label_selector(hook[name], child(path, name))
     errors += one_of("reinvocationPolicy", "IfNeeded", "Never") + client_config.validate(hook["clientConfig"], child(path, "clientConfig"))
     if hook.get("matchConditions"):
-        from kubette.kube_apiserver.extensions.cel.match_conditions import check_match_conditions
+        from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
         errors += check_match_conditions(hook["matchConditions"], child(path, "matchConditions"), stored=stored, minor=minor)
     return errors + _review_versions(hook.get("admissionReviewVersions") or [], child(path, "admissionReviewVersions"))
@@ -89,11 +87,11 @@ def _name(name: str, path: str) -> Errors:
 
 def _review_versions(given: list[str], path: str) -> Errors:
     if not given:
-        return [field_errors.required(path, f"must specify one of {', '.join(VERSIONS)}")]
+        return [field_errors.required(path, f"must specify one of {', '.join(client_config.REVIEW_VERSIONS)}")]
     errors: Errors = []
     for index, one in enumerate(given):
         texts = ["duplicate version"] if one in given[:index] else names.dns1035_label(one)
         errors += [field_errors.invalid(child(path, index), one, text) for text in texts]
-    if set(given).isdisjoint(VERSIONS):
-        errors.append(field_errors.invalid(path, given, f"must include at least one of {', '.join(VERSIONS)}"))
+    if set(given).isdisjoint(client_config.REVIEW_VERSIONS):
+        errors.append(field_errors.invalid(path, given, f"must include at least one of {', '.join(client_config.REVIEW_VERSIONS)}"))
     return errors

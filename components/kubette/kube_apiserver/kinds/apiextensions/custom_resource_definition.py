@@ -7,21 +7,12 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from kubette.apimachinery import meta, names
+from kubette.apimachinery import meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, duplicate, forbidden, invalid, not_supported, required, show, too_many
-from kubette.kube_apiserver.extensions.custom_resources import (
-    authorities,
-    conditions,
-    formats,
-    internal_form,
-    keywords,
-    markers,
-    reviews,
-    schema_checks,
-)
-from kubette.kube_apiserver.extensions.custom_resources.keywords import Node
-from kubette.kube_apiserver.extensions.webhooks import client_config
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks
+from kubette.kube_apiserver.custom_schemas.keywords import Node
+from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
+from kubette.kube_apiserver.kinds.shared import client_config
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, immutable, restore
 
 Object = dict[str, Any]
@@ -295,8 +286,8 @@ def _review_versions(understood: list[str], path: str) -> Errors:
     for index, version in enumerate(understood):
         faults = ["duplicate version"] if version in understood[:index] else names.dns1035_label(version)
         yield from (invalid(f"{path}[{index}]", version, why) for why in faults)
-    if set(understood).isdisjoint(reviews.VERSIONS):
-        yield invalid(path, understood, f"must include at least one of {', '.join(reviews.VERSIONS)}")
+    if set(understood).isdisjoint(client_config.REVIEW_VERSIONS):
+        yield invalid(path, understood, f"must include at least one of {', '.join(client_config.REVIEW_VERSIONS)}")
 
 
 def _kept(crd: Object, old: Object) -> Errors:

@@ -4,8 +4,8 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.kube_apiserver.extensions.aggregation import conditions
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import field_errors, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
-from kubette.kube_apiserver.kinds.shared import object_meta, workload
+from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object
 

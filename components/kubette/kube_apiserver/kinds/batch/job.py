@@ -3,12 +3,12 @@
 import re
 from typing import Any
 
-from kubette.apimachinery import field_errors, go_structs, meta, names, timestamps
+from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta, timestamps
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child, key
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
-from kubette.kube_apiserver.kinds.shared import field_checks, object_meta, workload
+from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
 

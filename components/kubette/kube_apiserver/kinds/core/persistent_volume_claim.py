@@ -2,11 +2,10 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, go_structs, names, quantity
+from kubette.apimachinery import field_errors, go_structs, names, object_meta, quantity
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
 
 Errors = list[FieldError]

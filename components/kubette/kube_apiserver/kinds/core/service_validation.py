@@ -3,9 +3,9 @@
 import ipaddress
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import field_errors, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child, key
-from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+from kubette.kube_apiserver.kinds.shared import field_checks
 
 Object = dict[str, Any]
 Errors = list[FieldError]

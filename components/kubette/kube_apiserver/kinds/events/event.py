@@ -1,9 +1,8 @@
 """Pure: events that come by events.k8s.io. They are stored as those of the core group, but more is asked of them."""
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds.core import event
-from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.strategy import Object, immutable
 
 Errors = list[FieldError]

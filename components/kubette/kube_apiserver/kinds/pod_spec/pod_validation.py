@@ -3,7 +3,7 @@
 from typing import Any
 
 from kubette.api.pod_containers import all_containers
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
@@ -13,7 +13,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     security_validation,
     volume_validation,
 )
-from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+from kubette.kube_apiserver.kinds.shared import field_checks
 
 Object = dict[str, Any]
 Errors = list[FieldError]

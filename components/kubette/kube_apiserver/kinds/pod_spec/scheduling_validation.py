@@ -2,9 +2,8 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.kube_apiserver.kinds.shared import object_meta
 
 Object = dict[str, Any]
 Errors = list[FieldError]

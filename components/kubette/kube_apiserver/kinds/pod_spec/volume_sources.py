@@ -7,11 +7,10 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery import field_errors, names, object_meta, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
-from kubette.kube_apiserver.kinds.shared import object_meta
 
 Object = dict[str, Any]
 Errors = list[FieldError]

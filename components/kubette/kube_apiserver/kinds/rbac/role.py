@@ -1,8 +1,7 @@
 """Pure: roles: which verbs are allowed on what."""
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]

@@ -70,7 +70,7 @@ def stamp(taint: Object, now: str) -> None:
 
 def selectors(minor: int) -> Rule:
     def compiles(expression: str | None, path: str) -> Errors:
-        from kubette.kube_apiserver.extensions.cel import device_selectors
+        from kubette.kube_apiserver.expressions import device_selectors
 
         return device_selectors.check_expression(expression or "", path, minor=minor)
 

@@ -3,9 +3,9 @@
 from functools import partial
 from typing import Any
 
+from kubette.apimachinery import object_meta
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
-from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.shared.rules import (
     Errors,
     struct,

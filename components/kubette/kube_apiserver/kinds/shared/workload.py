@@ -3,10 +3,9 @@
 import re
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names, selectors
+from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
-from kubette.kube_apiserver.kinds.shared import object_meta
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
 

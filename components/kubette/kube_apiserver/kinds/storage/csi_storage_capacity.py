@@ -1,8 +1,8 @@
 """Pure: how much room a class of storage has, and where."""
 
-from kubette.apimachinery import field_errors, names, quantity
+from kubette.apimachinery import field_errors, names, object_meta, quantity
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.shared import field_checks, object_meta
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]

@@ -16,8 +16,8 @@ from kubette.api.cel.values import NONE, CostExceeded, Optional
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, invalid
-from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, Rule, field_path, subject_of
-from kubette.kube_apiserver.extensions.cel.rule_checks import check_rules
+from kubette.kube_apiserver.expressions.rule import KEYWORD, Rule, field_path, subject_of
+from kubette.kube_apiserver.expressions.rule_checks import check_rules
 
 __all__ = ["Rules", "check_rules"]
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, required
-from kubette.kube_apiserver.extensions.custom_resources import keywords, values
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
+from kubette.kube_apiserver.custom_schemas import keywords, values
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
 _ROOT, _ITEM, _FIELD = "at the root", "for specified array items", "for specified object fields"
 _FOREIGN = ("id", "$schema", "$ref", "patternProperties", "dependencies", "additionalItems", "definitions")

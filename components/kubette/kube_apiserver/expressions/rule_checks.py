@@ -12,7 +12,7 @@ from kubette.api.cel.program import Unusable
 from kubette.api.cel.schemas import Schema
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, Struct, forbidden, invalid, not_supported, required
-from kubette.kube_apiserver.extensions.cel.rule import KEYWORD, Rule, Subject, field_path, subject_of
+from kubette.kube_apiserver.expressions.rule import KEYWORD, Rule, Subject, field_path, subject_of
 
 _EXPRESSION_COST_MAX = 10_000_000
 _SCHEMA_COST_MAX = 100_000_000

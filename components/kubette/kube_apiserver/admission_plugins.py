@@ -21,7 +21,7 @@ from kubette.kube_apiserver.admission.grants import (
     PodCertificateSigning,
 )
 from kubette.kube_apiserver.admission.ingresses import DefaultIngressClass
-from kubette.kube_apiserver.admission.interfaces import Chain, Ensure, Lister, Plugin, Writer
+from kubette.kube_apiserver.admission.interfaces import Chain, Ensure, Plugin, Writer
 from kubette.kube_apiserver.admission.limit_ranger import LimitRanger
 from kubette.kube_apiserver.admission.namespace_lifecycle import NamespaceLifecycle
 from kubette.kube_apiserver.admission.nodes import NodeRestriction, TaintNodesByCondition
@@ -41,6 +41,7 @@ from kubette.kube_apiserver.extensions.webhooks.admission import Means, Mutating
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, not_supported, required
-from kubette.kube_apiserver.extensions.custom_resources import default_checks, internal_form, keywords, structure
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_KEYS, LIST_TYPE, MAP_TYPE, META_FIELDS, PRESERVE, RULES, Node
+from kubette.kube_apiserver.custom_schemas import default_checks, internal_form, keywords, structure
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_KEYS, LIST_TYPE, MAP_TYPE, META_FIELDS, PRESERVE, RULES, Node
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
@@ -32,7 +32,7 @@ def errors(schema: Node, path: str, has_status: bool, minor: int, former: Sequen
     unsound += _node(schema, path, _Place(is_root=True))
     found += unsound
     if any(RULES in node for node in keywords.every(schema)):
-        from kubette.kube_apiserver.extensions.cel import rule_checks
+        from kubette.kube_apiserver.expressions import rule_checks
 
         found += rule_checks.check_rules(schema, path, former, compile=not (unsound or obstacle), minor=minor)
     return [invalid(path, "", obstacle)] if obstacle and not found else found

@@ -6,7 +6,8 @@ from typing import Any, NamedTuple
 
 from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.validation import copy
-from kubette.kube_apiserver.extensions.custom_resources import authorities, keywords, structure
+from kubette.kube_apiserver.custom_schemas import keywords, structure
+from kubette.kube_apiserver.kinds.apiextensions import authorities
 
 Object = dict[str, Any]
 

@@ -9,8 +9,8 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, go_values
 from kubette.apimachinery.field_errors import FieldError, child, show
-from kubette.kube_apiserver.extensions.custom_resources import formats, keywords
-from kubette.kube_apiserver.extensions.custom_resources.keywords import INT_OR_STRING, LIST_TYPE, NO_PATH, Node, canonical
+from kubette.kube_apiserver.custom_schemas import formats, keywords
+from kubette.kube_apiserver.custom_schemas.keywords import INT_OR_STRING, LIST_TYPE, NO_PATH, Node, canonical
 
 ABSENT: Any = object()
 

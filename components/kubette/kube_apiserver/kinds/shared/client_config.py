@@ -13,6 +13,8 @@ _FORM = "; desired format: https://host[/path]"
 # RFC 3986, appendix B.
 _URL = r"(?s)(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:(?P<user>[^/?#]*)@)?(?P<host>[^/?#]*))?(?P<path>[^?#]*)\??(?P<query>[^#]*)#?(?P<fragment>.*)"
 
+REVIEW_VERSIONS = ("v1", "v1beta1")  # of AdmissionReview and of ConversionReview
+
 
 def default(config: Object) -> None:
     if config.get("service") is not None:

@@ -1,8 +1,8 @@
 """Pure: a definition's schema as server-side apply and managed fields see it."""
 
 from kubette.apimachinery.schema import Schema
-from kubette.kube_apiserver.extensions.custom_resources import keywords
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_KEYS, LIST_TYPE, MAP_TYPE, PRESERVE, Node
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_KEYS, LIST_TYPE, MAP_TYPE, PRESERVE, Node
 
 _DEDUCED = Schema("deduced")
 _SCALARS = {name: Schema(name) for name in ("string", "integer", "number", "boolean")}

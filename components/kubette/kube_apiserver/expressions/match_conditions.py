@@ -10,7 +10,7 @@ from kubette.api.cel.types import DYN
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
-from kubette.kube_apiserver.extensions.cel.admission import Inputs, OutOfBudget, evaluate
+from kubette.kube_apiserver.expressions.admission import Inputs, OutOfBudget, evaluate
 
 _COUNT_MAX = 64
 _BUDGET = 2_500_000

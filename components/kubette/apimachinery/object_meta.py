@@ -9,6 +9,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 
 Object = dict[str, Any]
 
+OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"  # its name among the schemas
 ANNOTATIONS_SIZE_MAX = 256 * 1024
 
 

@@ -5,8 +5,8 @@ from typing import Any
 from kubette.apimachinery import field_errors, go_values, validation
 from kubette.apimachinery.field_errors import child
 from kubette.apimachinery.schema import Schema
-from kubette.kube_apiserver.extensions.custom_resources import keywords
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, META_FIELDS, PRESERVE, Node
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, META_FIELDS, PRESERVE, Node
 
 Object = dict[str, Any]
 

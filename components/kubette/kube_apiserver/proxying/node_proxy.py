@@ -20,7 +20,7 @@ from kubette.component_base import http1, tls, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.subresources.kubelet_location import Location
+from kubette.kube_apiserver.proxying.kubelet_location import Location
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
@@ -139,7 +139,7 @@ async def stream(
     When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). With a `page_prefix`, the path here of what is the root there,
     redirections and the links of web pages lead where the client can follow them.
     """
-    from kubette.kube_apiserver.subresources import proxied_links
+    from kubette.kube_apiserver.proxying import proxied_links
 
     backend = http1.Asking(*await dialer.open(location, kubelet))
     try:

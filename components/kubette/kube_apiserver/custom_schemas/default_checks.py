@@ -6,9 +6,9 @@ from typing import Any
 
 from kubette.apimachinery import schema, validation
 from kubette.apimachinery.field_errors import FieldError, invalid
-from kubette.kube_apiserver.catalogue.openapi import OBJECT_META
-from kubette.kube_apiserver.extensions.custom_resources import decoding, keywords, markers, values
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, META_FIELDS, RULES, Node
+from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.kube_apiserver.custom_schemas import decoding, keywords, markers, values
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, META_FIELDS, RULES, Node
 
 Steps = tuple[str | None, ...]  # from a resource down into its apiVersion, kind or metadata; None is a list's item
 
@@ -64,7 +64,7 @@ def _object_meta() -> schema.Schema:
 def _broken_rules(value: Any, node: Node, path: str, minor: int) -> list[FieldError]:
     if not any(RULES in one for one in keywords.every(node)):
         return []
-    from kubette.kube_apiserver.extensions.cel.schema_rules import Rules
+    from kubette.kube_apiserver.expressions.schema_rules import Rules
 
     rules = Rules(node, resource_root=EMBEDDED in node, minor=minor)
     return rules.validate(value, value, path, ratchet=False) or rules.validate(value, None, path)

@@ -4,11 +4,10 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.kube_apiserver.extensions.custom_resources import keywords
-from kubette.kube_apiserver.extensions.custom_resources.keywords import EMBEDDED, LIST_TYPE, Node
-from kubette.kube_apiserver.kinds.shared import object_meta
+from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_TYPE, Node
 
 
 def _marked(value: Any, node: Node, path: str, mark: str) -> Iterator[tuple[Any, Node, str]]:
