@@ -3,12 +3,14 @@
 The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed on.
 """
 
+import contextlib
 import errno
 import fcntl
 import io
 import os
 import select
 import signal
+import socket
 import sys
 import termios
 import tty
@@ -31,6 +33,8 @@ _ORDER = (
     ("mnt", namespaces.CLONE_NEWNS),
 )
 _COPY_BYTES = 1 << 16
+TRACER_DOOR = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
+TRACER_TIMEOUT_S = 10.0
 SIGNALLED = 128  # the shell's convention: 128 + the number of the signal
 
 Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
@@ -72,6 +76,14 @@ def _join_cgroup(pid: int) -> None:
     for hierarchy in controllers.hierarchies(pid):
         if hierarchy.group.parent.name.startswith("kubette-"):
             cgroups.join(hierarchy.group)
+
+
+def _meet_tracer() -> None:
+    """A bad disk is bad for newcomers too: whoever makes it so hangs up when he has this process."""
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
+        door.settimeout(TRACER_TIMEOUT_S)
+        door.connect(TRACER_DOOR)
+        door.recv(1)
 
 
 def environment(term: str) -> dict[str, str]:
@@ -151,6 +163,7 @@ def _wait(child: int) -> int:
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
     """Run `command` with this process's own standard streams and answer its exit status. The calling process stays in the machine."""
     join(pid)
+    _meet_tracer()
     extra = extra_environment or {}
     if terminal and os.isatty(0) and os.isatty(1):
         return _run_on_terminal(command, extra)

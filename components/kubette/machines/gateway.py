@@ -24,7 +24,7 @@ from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.component_base import logs, run
-from kubette.machines import forwarding, layout, namespaces, network, node_ports, port_holder, spec
+from kubette.machines import clocks, forwarding, layout, namespaces, network, node_ports, port_holder, spec
 from kubette.machines.load_balancer import LoadBalancer
 from kubette.machines.node_ports import NodePort
 from kubette.machines.way_out import carriers, host_ports, names, sockets
@@ -49,6 +49,7 @@ def main(place: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket
     host_side.submit(int).result()
     namespaces.setns(switch_fd, namespaces.CLONE_NEWNET)
     os.close(switch_fd)
+    clocks.adopt(place)
     run.run_loop(Gateway(place, cluster, api_socket, channel, host_side).serve())
     return 0
 

@@ -6,12 +6,16 @@ hit, writes the `journal` and heals. The kinds are in `*_faults`; `plan` and `st
 
 import datetime
 import json
+import signal
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.cli import common_flags
 from kubette.cli.chaos import request
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.flags import FlagError, FlagSet, format_duration
+
+if TYPE_CHECKING:
+    from kubette.cli.chaos.api import Chaos
 
 
 def flags() -> FlagSet:
@@ -41,9 +45,33 @@ def run(options: Any) -> int:
         _tell(healed, options)
         if not healed and not options.output:
             print("Nothing to heal.")
+    elif options.verb in ("run", "storm"):
+        _play(chaos, options)
     else:
         _tell(chaos.records_of(options.words), options)
     return 0
+
+
+def _play(chaos: "Chaos", options: Any) -> None:
+    from kubette.cli.chaos import plan, player
+
+    if options.verb == "run":
+        (path,) = common_flags.arguments(options, request.usage("run"), 1, 1)
+        made = player.read(path, chaos.place.load(), options.seed)
+    else:
+        common_flags.arguments(options, request.usage("storm"), 0, 0)
+        made = player.storm(chaos.place.load(), options.seed, getattr(options, "for"), options.faults, not options.lose_quorum)
+    if options.dry_run:
+        print(json.dumps(plan.document(made), indent=2) if options.output else plan.text(made))
+        return
+    if options.verb == "storm" and not options.lose_quorum:
+        player.check_whole(chaos)
+    if not options.output:
+        print(f"{len(made.steps)} faults in {format_duration(made.length_s)}, seed {made.seed}", flush=True)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # what is in force is healed on the way out
+    player.play(chaos, made, lambda records: _tell(records, options))
+    if not options.output:
+        print(f"All {len(made.steps)} faults hit and are healed.")
 
 
 def _tell(records: Iterable[dict[str, Any]], options: Any) -> None:

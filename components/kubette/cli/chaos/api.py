@@ -157,10 +157,10 @@ class Chaos:
         """`fault` is one of full, slow, read-only, fsync-fails, flip, cut."""
         return self.inject(["disk", machine, fault, *_flags(path=path, delay=_time(delay), offset=offset, bytes=bytes, seed=seed, for_=_time(for_))])
 
-    def clock(self, step: float | str, *, machine: Machines | None = None, for_: Amount = None) -> Fault:
-        """Steps the time of day of these machines, or of all: `"+1h"`, `-0.3`."""
-        signed = step if isinstance(step, str) else f"{'+' if step > 0 else ''}{_time(step)}"
-        return self.inject(["clock", *([] if machine is None else [_joined(machine)]), signed, *_flags(for_=_time(for_))])
+    def clock(self, step: Amount = None, *, machine: Machines | None = None, drift: Amount = None, for_: Amount = None) -> Fault:
+        """Steps the time of day of these machines, or of all (`"+1h"`, `-0.3`), or lets it drift."""
+        words = [word for word in (machine and _joined(machine), _time(step)) if isinstance(word, str)]
+        return self.inject(["clock", *words, *_flags(drift=_share(drift), for_=_time(for_))])
 
     def inject(self, words: Sequence[str]) -> Fault:
         """Any fault, by the words that follow `kubette chaos`."""

@@ -4,6 +4,7 @@ A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`
 cluster from the next, and `memo` is what healing needs to know. Only the keeper writes.
 """
 
+import fcntl
 import json
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,7 @@ from kubette.machines import client, layout
 
 Record = dict[str, Any]
 HIT, HEALED = "hit", "healed"
+KEEPER_END_TIMEOUT_S = 10.0
 
 
 def folder(place: layout.Layout) -> Path:
@@ -58,3 +60,22 @@ def in_force(place: layout.Layout) -> list[Record]:
 
 def keeper_socket(place: layout.Layout) -> Path:
     return folder(place) / "keeper.sock"
+
+
+def keeper_lock(place: layout.Layout) -> Path:
+    """Locked as long as the keeper lives."""
+    return folder(place) / "lock"
+
+
+def wait_for_keeper(place: layout.Layout) -> None:
+    """Of a cluster that went down: it takes its faults off the disk and writes their last lines."""
+
+    def is_gone() -> bool:
+        try:
+            with keeper_lock(place).open() as lock:
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        return True
+
+    targets.wait_for(is_gone, KEEPER_END_TIMEOUT_S)

@@ -19,10 +19,23 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kubette.cli.chaos import aiming, journal, names, network_faults, process_faults, questions, recovery, request
+from kubette.cli.chaos import (
+    aiming,
+    clock_faults,
+    disk_faults,
+    journal,
+    limit_faults,
+    names,
+    network_faults,
+    process_faults,
+    questions,
+    recovery,
+    request,
+)
 from kubette.cli.chaos.fault import Fault
 from kubette.cli.chaos.journal import Record
 from kubette.cli.chaos.targets import Site
+from kubette.cli.errors import CommandError
 from kubette.component_base import process_title
 from kubette.component_base.flags import FlagError
 from kubette.machines import client, layout, machine, namespaces, spec
@@ -31,13 +44,18 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 REQUEST_BYTES_MAX = 64 << 10
 LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
-_TOLD = (names.ChaosError, FlagError, spec.SpecError, client.ControlError, OSError)
+_TOLD = (CommandError, FlagError, spec.SpecError, client.ControlError, OSError)
 KINDS: dict[str, type[Fault]] = {
     "kill": process_faults.Kill,
     "pause": process_faults.Pause,
     "restart": process_faults.Restart,
     "partition": network_faults.Partition,
     "link": network_faults.Link,
+    "disk": disk_faults.BadDisk,
+    "flip": disk_faults.Flip,
+    "cut": disk_faults.Cut,
+    "clock": clock_faults.WrongClock,
+    "limit": limit_faults.Limit,
 }
 
 
@@ -78,7 +96,7 @@ class Keeper:
 
     def _make(self, asked: request.Request) -> Fault:
         is_power = asked.verb in process_faults.Power.SWITCHES and aiming.is_machine(self._site, asked)
-        return (process_faults.Power if is_power else KINDS[asked.verb])(self._site, asked)
+        return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
 
     def _inject(self, words: Sequence[str]) -> list[Record]:
         """The lines that it adds to the journal."""
@@ -199,9 +217,11 @@ class Keeper:
                 self._undo(held, "its keeper was killed")
 
     def close(self) -> None:
-        for held in list(self._in_force.values()):
+        for held in reversed(list(self._in_force.values())):
             held.fault.over.set()
-            with contextlib.suppress(OSError):  # the cluster's folder may be gone too
+            with contextlib.suppress(*_TOLD):  # the cluster's folder may be gone too
+                if held.fault.is_on_disk:
+                    self._undo(held)
                 self._note_healed(held, "the cluster went down")
 
 
@@ -221,7 +241,7 @@ def main(place: layout.Layout) -> int:
         supervisor_pid = control.status()["pid"]
     supervisor = descriptors.pidfd_open(supervisor_pid)
     journal.folder(place).mkdir(mode=0o700, exist_ok=True)
-    lock = os.open(journal.folder(place) / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    lock = os.open(journal.keeper_lock(place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

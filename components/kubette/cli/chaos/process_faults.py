@@ -79,11 +79,12 @@ def posts_of(fault: Fault) -> list[recovery.Post]:
 class Pause(ProcessFault):
     def aim(self) -> None:
         super().aim()
-        if stopped := [each for each in self.victims if each.state == "T"]:
+        if stopped := [each for each in self.victims if each.pid in self.site.paused]:
             raise names.ChaosError(f"{stopped[0]} is stopped already")
         self.memo["stopped"] = [[each.pid, each.started] for each in self.victims]
 
     def hit(self) -> str:
+        self.site.paused |= {each.pid for each in self.victims}
         self.send(signal.SIGSTOP)
         if not targets.wait_for(lambda: all(each.is_stopped for each in self.victims), SIGNAL_TIMEOUT_S):
             raise names.ChaosError(f"{self.told} did not stop")
@@ -93,6 +94,7 @@ class Pause(ProcessFault):
         return [Process("", self.component, pid, started, pid) for pid, started in self.memo["stopped"]]
 
     def undo(self) -> str:
+        self.site.paused -= {each.pid for each in self._stopped()}
         continued = [each for each in self._stopped() if each.maybe_signal(signal.SIGCONT)]
         return f"{self.component} goes on" if continued else self.ended()
 

@@ -5,6 +5,7 @@ RestartSec. So what an administrator would type is done: `crictl rm` of the ende
 """
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -150,9 +151,14 @@ def _remove_ended(arguments: Sequence[str]) -> int:
 
     def on_machine() -> int:
         programs, listed = Programs(), Path(f"/proc/self/fd/{descriptors.memory_file('containers')}")
-        asked = ["crictl", "ps", "--quiet", "--state=exited", f"--name=^{container}$", f"--label=io.kubernetes.pod.uid={pod_uid}"]
-        programs.call(asked, into=os.fspath(listed))
-        return programs.call(["crictl", "rm", *ended]) if (ended := listed.read_text().split()) else 0
+        if code := programs.call(["crictl", "ps", "--all", "--output=json"], into=os.fspath(listed)):
+            return code
+        ended = [
+            each["id"]
+            for each in json.loads(listed.read_text())["containers"]
+            if (each["labels"].get("io.kubernetes.pod.uid"), each["metadata"]["name"], each["state"]) == (pod_uid, container, "CONTAINER_EXITED")
+        ]
+        return programs.call(["crictl", "rm", *ended]) if ended else 0
 
     return enter.run(int(init_pid), on_machine, terminal=False)
 

@@ -11,8 +11,9 @@ from typing import Any
 from kubette.apimachinery import quantity
 from kubette.cli import common_flags
 from kubette.cli.chaos import names
+from kubette.cli.clock import spans
 from kubette.component_base import config_shape
-from kubette.component_base.flags import FlagError, FlagSet, parse_duration
+from kubette.component_base.flags import FlagError, FlagSet
 
 EFFECTS = ("loss", "delay", "jitter", "reorder", "duplicate", "corrupt", "reset")
 LIMITS = ("cpu", "memory", "descriptors")
@@ -38,7 +39,7 @@ FAULTS = {
     "partition": ("MACHINES [/ MACHINES]", ("one-way", "for")),
     "link": ("MACHINES [/ MACHINES]", ("one-way", *EFFECTS, "seed", "for")),
     "disk": (f"MACHINE {'|'.join(DISK_MODES)}", ("path", "delay", "offset", "bytes", "seed", "for")),
-    "clock": ("[MACHINES] +DURATION|-DURATION", ("for",)),
+    "clock": ("[MACHINES] [+DURATION|-DURATION]", ("drift", "for")),
     "limit": ("TARGET [MACHINES]", (*_CHOICE, *LIMITS, "for")),
 }
 VERBS = {
@@ -78,6 +79,7 @@ class Request:
     path: str = ""
     offset: int | None = None
     bytes: int = 1
+    drift: float = 0.0
     cpu: float = 0.0
     memory: int = 0
     descriptors: int = 0
@@ -117,6 +119,7 @@ def flags() -> FlagSet:
     made.string("path", "", "The folder of the machine that a disk fault is limited to; the file of flip and cut (etcd's log unless told).")
     made.custom("offset", None, _natural, "The byte in which flip flips a bit; by chance unless told.", "uint")
     made.custom("bytes", 1, _size, "How much cut takes from the end of what was written.", "quantity")
+    made.custom("drift", 0.0, _drift, "By how much a clock runs fast (10%) or slow (-10%).", "percent")
     made.custom("cpu", 0.0, _share, "The share of the time in which the target may run.", "percent")
     made.custom("memory", 0, _size, "The target is killed when it uses more.", "quantity")
     made.custom("descriptors", 0, _size, "How many files and sockets the target may have open.", "uint")
@@ -129,7 +132,7 @@ def flags() -> FlagSet:
 def parse_options(words: Sequence[str]) -> Any:
     """The flags, with `verb`, its `args` and all `words`. Raises FlagError."""
     # `-1h` is an argument of clock, not a flag.
-    steps = [word for word in words if "clock" in words and re.match(r"-[0-9.]", word)]
+    steps = [word for word in words if "clock" in words and re.fullmatch(r"-[0-9.][^%]*", word)]
     options = flags().parse([word for word in words if word not in steps])
     if not options.args:
         raise FlagError(f"expected 'kubette chaos {'|'.join(VERBS)}'")
@@ -202,14 +205,15 @@ def _disk(options: Any) -> dict[str, Any]:
 
 
 def _clock(options: Any) -> dict[str, Any]:
-    *machines, step = common_flags.arguments(options, usage("clock"), 1, 2)
+    words = common_flags.arguments(options, usage("clock"), 0, 2)
+    steps = [word for word in words if re.match(r"[-+0-9.]", word)]
     try:
-        step_s = parse_duration(step) if step.startswith(("+", "-")) else 0.0
+        step_s = spans.parse(steps[0]) if steps else 0.0
     except ValueError as error:
         raise FlagError(str(error)) from None
-    if not step_s:
+    if not (step_s or options.drift) or len(steps) > 1 or len(words) - len(steps) > 1:
         raise FlagError(f"expected '{usage('clock')}', as in: kubette chaos clock cp1 +1h")
-    return {"machines": _list(machines), "step_s": step_s}
+    return {"machines": _list([word for word in words if word not in steps]), "step_s": step_s}
 
 
 def _list(words: Sequence[str]) -> tuple[str, ...]:
@@ -220,6 +224,10 @@ def _share(text: str) -> float:
     if not re.fullmatch(r"[0-9]+(\.[0-9]+)?%", text) or not SHARE_MIN <= float(text[:-1]) / 100 <= 1:
         raise ValueError(f"must be a share from {SHARE_MIN:.1%} to 100%, such as 30%")
     return float(text[:-1]) / 100
+
+
+def _drift(text: str) -> float:
+    return -_share(text[1:]) if text.startswith("-") else _share(text.removeprefix("+"))
 
 
 def _positive_duration(text: str) -> float:

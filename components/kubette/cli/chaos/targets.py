@@ -126,6 +126,7 @@ class Site:
 
     def __init__(self, place: layout.Layout) -> None:
         self.place = place
+        self.paused: set[int] = set()  # by faults: a limit of CPU must not continue them
 
     @property
     def cluster(self) -> spec.Cluster:
