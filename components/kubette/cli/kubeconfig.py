@@ -6,7 +6,8 @@ from typing import Any
 from kubette.cli import common_flags, kubeconfig_file
 from kubette.cli.errors import CommandError
 from kubette.component_base.flags import FlagSet
-from kubette.machines import layout, spec
+from kubette.machines import clocks, layout, spec
+from kubette.stdx.clock_setting import UNSET
 
 
 def flags() -> FlagSet:
@@ -24,10 +25,18 @@ def run(options: Any) -> int:
 
 
 def of_cluster(place: layout.Layout, cluster: spec.Cluster) -> Path:
-    """The file for use on the host; of a cluster made by hand it is made when it is asked for. Raises CommandError when there is none yet."""
-    if cluster.by_hand and (place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig).exists():
+    """The file for use on the host; of a cluster made by hand, or when its certificate has ended, it is made anew. Raises CommandError when there is none yet."""
+    if (cluster.by_hand or _is_outdated(place)) and (place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig).exists():
         kubeconfig_file.of_cluster(place, cluster)
     if not place.kubeconfig.exists():
         why = f"type kubeadm init on {cluster.control_planes[0].name}" if cluster.by_hand else "it was never up"
         raise CommandError(f'cluster "{cluster.name}" has no kubeconfig yet: {why}')
     return place.kubeconfig
+
+
+def _is_outdated(place: layout.Layout) -> bool:
+    if clocks.read(place) is UNSET or not place.kubeconfig.exists():
+        return False
+    from kubette.cli.clock import certificates
+
+    return certificates.has_ended(place, place.kubeconfig)

@@ -5,6 +5,7 @@ It stands in /usr/sbin, which the PATH has before /usr/bin; while the clock is u
 
 import getopt
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -23,12 +24,12 @@ def script(real: str, python: str) -> str:
 
 
 def main(real: str, words: Sequence[str]) -> None:
-    os.execv(real, ["date", *_told(real, words, SYSTEM_CLOCK.wall())])
+    os.execv(real, ["date", *arguments(real, words, SYSTEM_CLOCK.wall())])
 
 
-def _told(real: str, words: Sequence[str], now: float) -> list[str]:
+def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
     """The arguments, with a last `--date`, which is the one that counts."""
-    plain = [word for word in words if not word.startswith(("-I", "--iso"))]  # its value is optional, which getopt cannot say
+    plain = [word for word in words if not re.match(r"-u?I|--iso", word)]  # its value is optional, which getopt cannot say
     try:
         options, _ = getopt.gnu_getopt(plain, _SHORT + "uR", [*_LONG, "utc", "universal", "rfc-email", "rfc-2822", "debug", "resolution"])
     except getopt.GetoptError:

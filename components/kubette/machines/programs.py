@@ -73,6 +73,8 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     _put_kubectl(target / "usr/bin/kubectl")
     _write_script(target / "usr/bin/sudo", SUDO)
     python = shlex.quote(sys.executable)
+    # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image cannot be pulled.
+    _write_script(target / "usr/bin/kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
     if real_date := shutil.which("date", path="/usr/bin:/bin"):
         _write_script(target / "usr/sbin/date", date.script(real_date, sys.executable))
     for name in POWER_COMMANDS:

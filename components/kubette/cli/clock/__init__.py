@@ -35,14 +35,26 @@ def run(options: Any) -> int:
         raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
     steps = [_seconds(word) for word in common_flags.arguments(options, USAGE, 0, 1)]
     spec.check_name(options.name)
-    clock = ClusterClock(layout.of(options.name))
+    place = layout.of(options.name)
+    clock = ClusterClock(place)
+    for seconds in steps:
+        clock.check_step(seconds)
     if "speed" in options.changed:
         clock.set_speed(options.speed)
     for seconds in steps:
         for machine in clock.step(seconds):
             print(f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now", file=sys.stderr)
+    if steps:
+        _warn_of_certificates(place)
     print(json.dumps(_report(clock), indent=2) if options.output else _text(clock))
     return 0
+
+
+def _warn_of_certificates(place: layout.Layout) -> None:
+    from kubette.cli.clock import certificates
+
+    if ended := certificates.ended(place):
+        print(f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next kubette up do it", file=sys.stderr)
 
 
 def _seconds(word: str) -> float:

@@ -38,12 +38,15 @@ class ClusterClock:
             self._check(machine)
         return clocks.read(self._place, machine).at(SYSTEM_CLOCK.host_wall())
 
-    def step(self, seconds: float) -> list[str]:
-        """Let time pass at once. A long step halts where kubelets renew their certificates; answers the machines whose kubelet did not."""
+    def check_step(self, seconds: float) -> None:
         if not seconds > 0:
             raise CommandError("cannot step the clock: a cluster's time only goes forward")
         if self.offset() + seconds > LEAD_S_MAX:
             raise CommandError(f"cannot step the clock: it may be at most {LEAD_S_MAX / YEAR_S:.0f} years ahead of the host's")
+
+    def step(self, seconds: float) -> list[str]:
+        """Let time pass at once. A long step halts where kubelets renew their certificates; answers the machines whose kubelet did not."""
+        self.check_step(seconds)
         failed: list[str] = []
         while due := rotations.next_due(self._place, self.now() + seconds, self.now(), but=failed):
             stride_s = min(max(0.0, max(each.at for each in due) - self.now()), seconds)

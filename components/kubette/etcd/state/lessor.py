@@ -125,7 +125,7 @@ class Lessor:
         while self.primary and self._expiries and self._expiries[0][0] <= now and len(found) < limit:
             at, lease_id = heapq.heappop(self._expiries)
             lease = self.leases.get(lease_id)
-            if lease is None or (lease.expiry > at and lease.expiry > now):
+            if lease is None or (lease.expiry > at and lease.expiry > now) or lease_id in found:
                 continue
             found.append(lease_id)
             heapq.heappush(self._expiries, (now + 3.0, lease_id))

@@ -41,7 +41,7 @@ class Health:
 
 
 def observe(health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0) -> Health:
-    """Any change of the Ready condition or the lease is a sign of life. `now` is monotonic."""
+    """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
     renewed = str(((lease or {}).get("spec") or {}).get("renewTime") or "")
@@ -50,6 +50,8 @@ def observe(health: Health | None, node: Object, lease: Object | None, now: floa
         created = meta.creation_timestamp(node)
         age_s = max(0.0, wall - timestamps.parse_time(created)) if ready is None and created else 0.0
         return Health(heartbeat, renewed, now - age_s, lead_s)
+    if renewed == health.lease_renewed and ready_status(node) == "Unknown":
+        return health  # that is our own word, and none of the node's
     if heartbeat != health.ready_heartbeat or renewed != health.lease_renewed:
         return Health(heartbeat, renewed, now, lead_s)
     return health

@@ -28,6 +28,11 @@ class KeyedBackoff:
         entry = self._entries.get(key)
         return entry.delay_s if entry else 0.0
 
+    def updated_at(self, key: str) -> float:
+        """When the last failure was counted, 0 if none was."""
+        entry = self._entries.get(key)
+        return entry.updated_at if entry else 0.0
+
     def _is_over(self, entry: _Entry, now: float) -> bool:
         """Nothing has failed for so long that it begins anew (upstream collects such entries)."""
         return now - entry.updated_at > 2 * self._max_s
@@ -59,16 +64,19 @@ class KeyedBackoff:
             del self._entries[key]
 
 
-def restart_delay_s(backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float) -> float:
+def restart_delay_s(backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float, lead_s: float = 0.0) -> float:
     """How long a container has to wait still; 0 when it may start, which is counted. `attempts` are as the sync found them, newest first.
 
     What counts is the last end known then. A container that was killed a moment ago for a failed probe still runs in `attempts`: it waits for the end
     before its own, so that one that fails its probes backs off like one that crashes.
+
+    A runtime that is not ours stamps by the host's clock, up to `lead_s` behind: that shows in an attempt that seems older than the leave to start it.
     """
     ended = next((c for c in attempts if c.state is ContainerState.EXITED), None)
     if ended is None:
         return 0.0
-    remaining_s = backoff.remaining_s(key, ended.finished_at, now)
+    behind_s = min(lead_s, max(0.0, backoff.updated_at(key) - attempts[0].created_at))
+    remaining_s = backoff.remaining_s(key, ended.finished_at + behind_s, now)
     if remaining_s <= 0:
         backoff.next(key, now)
     return remaining_s

@@ -24,6 +24,7 @@ from kubette.kubelet.decisions.pod_actions import PodActions
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -209,7 +210,7 @@ class PodRunner:
         """Raises StartError while the container has to wait."""
         name = container["name"]
         key = f"{pod_spec.uid(pod)}/{name}/{pod_spec.container_hash(container)}"
-        remaining_s = restart_delay_s(self._backoff, key, runtime.attempts(name), self._clock.wall())
+        remaining_s = restart_delay_s(self._backoff, key, runtime.attempts(name), self._clock.wall(), cluster_time.lead_s())
         if remaining_s > 0:
             described = pod_spec.described(pod)
             self._recorder.pod(pod, WARNING, "BackOff", event_texts.restart_back_off(name, described), name)

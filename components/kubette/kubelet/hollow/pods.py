@@ -44,7 +44,7 @@ class Pods:
     def __init__(self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
         self._client, self._informer, self._nodes, self._plan, self._common, self._clock = client, informer, nodes, plan, common, clock
         self._entries: dict[str, _Entry] = {}
-        self.controller = Controller("pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES)
+        self.controller = Controller("pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES, on_cluster_time=True)
         informer.store.add_index("node", by_node)
         informer.add_handler(Handler(self._added, lambda _, new: self.controller.enqueue(new), self._deleted))
         nodes.resumed = self._resume

@@ -9,6 +9,7 @@ from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.machines.resource_metrics import usage
 from kubette.machines.resource_metrics.usage import Reading, Usage
+from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -63,4 +64,4 @@ class Scraper:
     async def _read(self, name: str) -> Reading:
         async with self._asking, asyncio.timeout(TIMEOUT_S):
             summary = await self._client.request("GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"})
-        return Reading(self._clock.monotonic(), summary)
+        return Reading(self._clock.monotonic(), summary, cluster_time.lead_s())

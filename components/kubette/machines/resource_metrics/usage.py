@@ -11,10 +11,11 @@ STAMP_ERROR_S = 2.0  # between two times that are told in whole seconds
 
 
 class Reading(NamedTuple):
-    """An answer of /stats/summary, and the monotonic time when it came."""
+    """An answer of /stats/summary, and the monotonic time when it came; `lead_s` is the cluster clock's then."""
 
     at: float
     summary: Object
+    lead_s: float = 0.0
 
 
 class Usage(NamedTuple):
@@ -27,7 +28,8 @@ class Usage(NamedTuple):
 def between(first: Reading, last: Reading) -> Usage:
     """A pod is left out while one of its containers has been read only once."""
     window_s, node = last.at - first.at, last.summary["node"]
-    used = _used(first.summary["node"], node, window_s)
+    has_true_stamps = first.lead_s == last.lead_s  # processors know nothing of the cluster's clock
+    used = _used(first.summary["node"], node, window_s, has_true_stamps)
     if used is None:
         return Usage(None, {})
     when = {"timestamp": node["cpu"]["time"], "window": f"{round(window_s, 3):g}s"}
@@ -35,13 +37,13 @@ def between(first: Reading, last: Reading) -> Usage:
     pods = {}
     for pod in last.summary.get("pods") or ():
         ref = pod["podRef"]
-        found = {one["name"]: _used(before.get((ref["uid"], one["name"]), {}), one, window_s) for one in pod.get("containers") or ()}
+        found = {one["name"]: _used(before.get((ref["uid"], one["name"]), {}), one, window_s, has_true_stamps) for one in pod.get("containers") or ()}
         if found and all(found.values()):
             pods[ref["namespace"], ref["name"]] = {**when, "containers": [{"name": name, "usage": found[name]} for name in sorted(found)]}
     return Usage({**when, "usage": used}, pods)
 
 
-def _used(first: Object, last: Object, window_s: float) -> dict[str, str] | None:
+def _used(first: Object, last: Object, window_s: float, has_true_stamps: bool) -> dict[str, str] | None:
     try:
         spent = last["cpu"]["usageCoreNanoSeconds"] - first["cpu"]["usageCoreNanoSeconds"]
         told_s = timestamps.parse_time(last["cpu"]["time"]) - timestamps.parse_time(first["cpu"]["time"])
@@ -51,5 +53,5 @@ def _used(first: Object, last: Object, window_s: float) -> dict[str, str] | None
     if spent < 0:  # it was started again
         return None
     # Upstream's kubelet answers with what it has measured some seconds ago.
-    seconds = told_s if told_s > 0 and abs(told_s - window_s) > STAMP_ERROR_S else window_s
+    seconds = told_s if has_true_stamps and told_s > 0 and abs(told_s - window_s) > STAMP_ERROR_S else window_s
     return {"cpu": str(Quantity(int(spent / seconds))), "memory": str(quantity.of(memory, quantity.BINARY_SI))}

@@ -1,0 +1,145 @@
+"""`kubette clock` on a cluster that is down: what it prints and refuses, what it keeps, `date`, and the renewal at a start."""
+
+import datetime
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kubette.cli import hard_way, hard_way_certificates, hard_way_files, tree_writer
+from kubette.cli.__main__ import main
+from kubette.cli.clock import certificates, spans
+from kubette.cli.clock.api import ClusterClock
+from kubette.cli.errors import CommandError
+from kubette.component_base import version
+from kubette.kubeadm import pki
+from kubette.machines import clocks, date, layout, spec
+from kubette.stdx.clock import utc_now
+from kubette.stdx.clock_setting import UNSET
+
+
+@pytest.fixture
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
+    monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
+    made = layout.of("kubette")
+    made.root.mkdir()
+    made.save(spec.plan("kubette", 1, 1, version.DEFAULT_VERSION))
+    return made
+
+
+def test_looking_at_the_clock_leaves_it_unset(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["clock"]) == 0
+    assert capsys.readouterr().out.splitlines()[1:] == ["Offset:  +0s", "Speed:   1"]
+    clocks.prepare(place, "node01")
+    assert clocks.read(place) is clocks.read(place, "node01") is UNSET
+
+
+def test_steps_add_up_and_machines_keep_their_skews(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+    ClusterClock(place).skew("node01", -90)
+    assert main(["clock", "+1d"]) == main(["clock", "+1h30m"]) == 0
+    assert capsys.readouterr().out.splitlines()[-3:] == ["Offset:  +1d1h30m", "Speed:   1", "Skew:    node01 -1m30s"]
+    assert main(["clock", "-o", "json"]) == 0
+    told = json.loads(capsys.readouterr().out)
+    assert (told["offsetSeconds"], [machine["skewSeconds"] for machine in told["machines"]]) == (91800, [0, -90])
+    assert (clocks.prepare(place, "controlplane") / "faketime").read_text() == "+91800\n"
+    assert (clocks.prepare(place, "node01") / "faketime").read_text() == "+91710\n"
+
+
+def test_going_down_ends_a_speed_and_takes_no_time_back(place: layout.Layout) -> None:
+    clock = ClusterClock(place)
+    clock.set_speed(1000)
+    before = clock.now()
+    clocks.calm(place)
+    assert clock.setting().speed == 1
+    assert clock.now() > before
+
+
+@pytest.mark.parametrize(
+    ("words", "cause"),
+    [
+        (["-5m"], "only goes forward"),
+        (["+0s"], "only goes forward"),
+        (["5m"], "begins with a plus: +5m"),
+        (["+5"], 'invalid duration "+5"'),
+        (["+"], 'invalid duration "+"'),
+        (["+101y"], "at most 100 years"),
+        (["+1m", "+2m"], "got 2 arguments"),
+        (["--speed=0"], "from 1 to 1000"),
+        (["--speed=nan"], "speed"),
+        (["--speed=5", "+101y"], "at most 100 years"),
+        (["--speed=1001", "+1m"], "from 1 to 1000"),
+        (["-o", "yaml"], "allowed formats are: json"),
+        (["--name=other"], 'no cluster "other" found'),
+    ],
+)
+def test_what_is_refused_changes_nothing(place: layout.Layout, capsys: pytest.CaptureFixture[str], words: list[str], cause: str) -> None:
+    assert main(["clock", *words]) == 1
+    assert cause in capsys.readouterr().err
+    assert clocks.read(place) is UNSET
+
+
+def test_a_damaged_setting_and_an_unknown_machine_are_named(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(CommandError, match='machine "node09" not found'):
+        ClusterClock(place).skew("node09", 1)
+    ClusterClock(place).step(1)
+    (clocks.folder(place) / "setting").write_bytes(b"1 2 \xff")
+    assert main(["clock"]) == 1
+    assert f"cannot read the clock's setting {clocks.folder(place)}/setting" in capsys.readouterr().err
+
+
+@given(st.integers(-(10**10), 10**10))
+def test_a_span_is_read_as_it_was_written(seconds: int) -> None:
+    assert spans.parse(spans.text(seconds)) == seconds
+
+
+@given(st.text("+-.019ydhmsu ", max_size=12))
+def test_any_text_is_a_span_or_refused_in_one_way(text: str) -> None:
+    try:
+        assert isinstance(spans.parse(text), float)
+    except ValueError as error:
+        assert str(error).startswith("invalid duration")  # noqa: PT017  either outcome is right
+
+
+@pytest.mark.parametrize(
+    ("words", "printed"),
+    [
+        (["-u", "+%F %T"], "2033-05-18 03:33:20"),
+        (["-uIseconds"], "2033-05-18T03:33:20+00:00"),
+        (["-u", "--iso-8601=minutes"], "2033-05-18T03:33+00:00"),
+        (["-ud", "5 minutes ago", "+%F %T"], "2033-05-18 03:28:20"),
+        (["-u", "--date=2020-02-03", "+%F"], "2020-02-03"),
+        (["-u", "-d", "@0", "+%F"], "1970-01-01"),
+    ],
+)
+def test_date_tells_the_clusters_time_unless_it_is_asked_for_another(words: list[str], printed: str) -> None:
+    assert subprocess.check_output(["date", *date.arguments("date", words, 2e9)], text=True).strip() == printed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("years", [2, 11])
+def test_a_start_renews_what_has_ended_also_without_kubeadm(place: layout.Layout, years: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    new_keys = pki.new_keys
+    monkeypatch.setattr(pki, "new_keys", lambda count: new_keys(count, "ECDSA-P256"))  # RSA takes seconds
+    cluster = spec.plan("kubette", 1, 1, version.DEFAULT_VERSION, style="systemd")
+    place.save(cluster)
+    pairs = hard_way_certificates.issue(cluster, utc_now())
+    for machine in cluster.machines:
+        tree_writer.write(place.machine_root(machine.name), hard_way_files.tree(cluster, machine, pairs, hard_way.unit_texts(), "", bytes(32)))
+    assert certificates.renew(place, cluster) == 0
+    ClusterClock(place).step(years * spans.YEAR_S)
+    admin = place.machine_root("controlplane") / cluster.admin_kubeconfig
+    assert certificates.has_ended(place, admin)
+
+    assert certificates.renew(place, cluster) > 0
+    assert certificates.ended(place) == []
+    assert admin.stat().st_mode & 0o777 == 0o600
+    folder = place.machine_root("controlplane") / hard_way_files.KUBERNETES
+    for leaf_stem, authority_stem in (("kube-api-server", "ca"), ("front-proxy-client", "front-proxy-ca")):
+        leaf, authority = (x509.load_pem_x509_certificate((folder / f"{stem}.crt").read_bytes()) for stem in (leaf_stem, authority_stem))
+        leaf.verify_directly_issued_by(authority)
+        assert leaf.public_key() == x509.load_pem_x509_certificate(pairs[leaf_stem][0]).public_key()
+        assert leaf.not_valid_before_utc < utc_now() < leaf.not_valid_after_utc - datetime.timedelta(days=365 * years)
