@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import random
 import secrets
 import time
 from collections.abc import Callable, Iterator
@@ -57,7 +58,7 @@ class _Recorder:
             history.ETCD: [EtcdServer(name, access, run) for name, access in self._site.members.items()],
             history.API: [ApiServer(name, config, run) for name, config in self._site.servers.items()],
         }
-        workloads = [Workload(store, servers, self._write, self._now, plan.pause_s) for store, servers in stores.items()]
+        workloads = [Workload(store, servers, self._write, self._now, plan.pause_s, random.Random()) for store, servers in stores.items()]
         async with Scope() as scope:
             working = [scope.start(each.run(stop, plan.settle_s)) for each in workloads]
             scope.start(self._keep_looking("twins", self._survey.twins, TWINS_EVERY_S))

@@ -115,6 +115,11 @@ def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
         before = replay.answered.newest_before(call.call)
         if before and call.revision and call.kind != "peek" and call.revision < before.revision + call.may_have_changed:
             yield Violation(call.call, f"an answer of revision {call.revision} came after one of {before.revision}", _lines(before, call))
+    for revision, write in replay.writes.items():
+        first = replay.events[revision][0]
+        if write.kind == "cas" and first.previous != _bytes(write.argument[0]) and not replay.is_in_doubt(write.key, revision - 1):
+            what = f"revision {revision} has overwritten a value that its client had not seen"
+            yield Violation(write.call, what, _lines(replay.last_write(write.key, revision - 1), write))
 
 
 def _states(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:

@@ -38,12 +38,14 @@ class _Watch:
 class Workload:
     """`pause_s` is the mean time between two calls of one client."""
 
-    def __init__(self, store: str, servers: Sequence[Server], write: Callable[[Line], None], now: Callable[[], float], pause_s: float) -> None:
+    def __init__(
+        self, store: str, servers: Sequence[Server], write: Callable[[Line], None], now: Callable[[], float], pause_s: float, rng: random.Random
+    ) -> None:
         self._store, self._servers, self._write, self._now, self._pause_s = store, servers, write, now, pause_s
-        self._rng = random.Random()
+        self._rng = rng
         self._turns, self._values, self._watch_names = itertools.count(), itertools.count(1), itertools.count(1)
         self._seen: dict[str, Version] = {}
-        self._old: set[str] = set()
+        self._old: list[str] = []
         self._generation = 0
         self._newest = 0  # revision
         self._failures: dict[str, float] = {}  # by server: when a call last had no answer
@@ -121,7 +123,7 @@ class Workload:
             self._seen[key] = answer.version
         if kind == "list":
             current = f"r{self._generation}-", f"r{self._generation - 1}-"
-            self._old = {register_of(each) for each in answer.result if not each.startswith(current)}
+            self._old = sorted({register_of(each) for each in answer.result if not each.startswith(current)})
         return answer
 
     # Watches

@@ -1,0 +1,242 @@
+"""How long clients notice the death of etcd's leader, of an API server, of a leading manager and of a whole control plane; with the checker beside it.
+
+Writes are sent at a steady rate, whether earlier ones are answered or not: the figures are the cluster's, not those of a client's timeout. A round has one kill of each
+kind, so that a run which is ended early has them all. The next kill comes when all that was killed serves again.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import json
+import math
+import random
+import sys
+import time
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from benchmarks import hurt_cluster, table
+from benchmarks.hurt_cluster import until
+from kubette.cli.chaos.api import Chaos, ChaosError
+from kubette.cli.check import processes, site
+from kubette.cli.check.api_server import ApiServer
+from kubette.cli.check.etcd_server import EtcdServer
+from kubette.cli.check.servers import NoAnswer, Server
+from kubette.cli.errors import CommandError
+from kubette.client import resources, rest
+from kubette.stdx.tasks import Scope
+
+WRITE_EVERY_S = 0.05
+API_CLIENTS = 6  # each with its own connections, which the load balancer spreads
+STEADY_WRITES = 20  # acknowledged in a row: the cluster is well
+MANAGERS = ("kube-controller-manager", "kube-scheduler")
+LEASE_FLAGS = ("--leader-elect-lease-duration=5s", "--leader-elect-renew-deadline=3.5s", "--leader-elect-retry-period=1s")
+BYSTANDERS = 2
+
+
+class Figure(NamedTuple):
+    title: str
+    p50_target_s: float
+    p99_target_s: float
+
+
+FIGURES = {
+    "etcd": Figure("etcd's leader killed: next acknowledged write", 1.8, 3.0),
+    "api": Figure("API server killed: error window", math.inf, 1.0),
+    "manager": Figure("leading manager or scheduler killed: work goes on", math.inf, 8.0),
+    "machine": Figure("machine of etcd's leader killed: write gap", math.inf, 5.0),
+}
+
+
+@dataclass(slots=True)
+class Write:
+    """Unix times, as a fault's is; `ended` is 0 while it is under way."""
+
+    sent: float
+    ended: float = 0.0
+    is_acknowledged: bool = False
+
+
+def next_acknowledged_s(writes: Sequence[Write], killed: float) -> float:
+    return min(each.ended for each in writes if each.is_acknowledged and each.sent >= killed) - killed
+
+
+def gap_s(writes: Sequence[Write], killed: float) -> float:
+    """The longest time without an acknowledgement."""
+    times = sorted(each.ended for each in writes if each.is_acknowledged)
+    return max(later - max(earlier, killed) for earlier, later in itertools.pairwise(times) if later > killed)
+
+
+def error_window_s(writes: Sequence[Write], killed: float) -> float:
+    """From the first write that failed to the last; or the gap, if writes hung instead."""
+    failed = [each for each in writes if each.ended > killed and not each.is_acknowledged]
+    window_s = max(each.ended for each in failed) - max(killed, min(each.sent for each in failed)) if failed else 0.0
+    return max(window_s, gap_s(writes, killed))
+
+
+def percentile(values: Sequence[float], share: float) -> float:
+    return sorted(values)[math.ceil(share * len(values)) - 1]
+
+
+async def steady(writes: Sequence[Write], since: float) -> None:
+    async def is_steady() -> bool:
+        ended = list(itertools.takewhile(lambda each: each.ended, (each for each in writes if each.sent >= since)))
+        return len(ended) >= STEADY_WRITES and all(each.is_acknowledged for each in ended[-STEADY_WRITES:])
+
+    await until(is_steady, "writes are acknowledged")
+
+
+@contextlib.asynccontextmanager
+async def writing(clients: Sequence[Server]) -> AsyncIterator[list[Write]]:
+    writes: list[Write] = []
+
+    async def write(number: int) -> None:
+        writes.append(one := Write(time.time()))
+        with contextlib.suppress(NoAnswer):
+            await clients[number % len(clients)].put(f"probe-{number % 100}", str(one.sent))
+            one.is_acknowledged = True
+        one.ended = time.time()
+
+    async def keep_writing() -> None:
+        for number in itertools.count():
+            scope.start(write(number))
+            await asyncio.sleep(WRITE_EVERY_S)
+
+    try:
+        async with Scope() as scope:
+            scope.start(keep_writing())
+            await steady(writes, 0.0)
+            yield writes
+    finally:
+        for client in clients:
+            await client.close()
+
+
+class Killer:
+    """At the cluster's switch. A method for each figure: it kills once, and answers the seconds."""
+
+    def __init__(self, where: site.Site, api: rest.Client) -> None:
+        self._site, self._api, self._chaos = where, api, Chaos(where.place)
+
+    async def etcd(self, _: int) -> float:
+        everywhere = self._site.etcd._replace(urls=tuple(random.sample(self._site.etcd.urls, len(self._site.etcd.urls))))
+        async with writing([EtcdServer("", everywhere, "failover")]) as writes, self._killed("etcd", leader=True) as killed:
+            await steady(writes, killed)
+        return next_acknowledged_s(writes, killed)
+
+    async def api(self, turn: int) -> float:
+        machine = list(self._site.servers)[turn % len(self._site.servers)]
+        async with writing(self._api_clients()) as writes:
+            async with self._killed("kube-apiserver", machine=machine) as killed:
+                await steady(writes, killed)
+            await steady(writes, time.time())  # its return must go unnoticed too
+        return error_window_s(writes, killed)
+
+    async def machine(self, _: int) -> float:
+        machine = await asyncio.to_thread(self._chaos.leader, "etcd")
+        async with writing(self._api_clients()) as writes, self._killed("machine", machine=machine) as killed:
+            await steady(writes, killed)
+        return gap_s(writes, killed)
+
+    async def manager(self, turn: int) -> float:
+        """Work is a Deployment without pods, whose status a controller writes, or a pod that fits nowhere, which the scheduler says."""
+        component, name = MANAGERS[turn % 2], f"work-{turn}"
+        work = hurt_cluster.deployment(name, 0, nodeSelector={"nowhere": "true"})
+        resource, body = (resources.PODS, {**work, "spec": work["spec"]["template"]["spec"]}) if turn % 2 else (resources.DEPLOYMENTS, work)
+
+        async def is_done() -> object:
+            return (await self._api.get(resource, "default", name)).get("status", {}).get("conditions")
+
+        async with self._killed(component, leader=True) as killed:
+            await until(lambda: self._api.apply(resource, body), "work is taken")
+            await until(is_done, f"another {component} works")
+            taken_s = time.time() - killed
+        with contextlib.suppress(*rest.FAILURES):
+            await self._api.delete(resource, "default", name)
+        return taken_s
+
+    def _api_clients(self) -> list[Server]:
+        return [ApiServer("", self._site.balanced, "default") for _ in range(API_CLIENTS)]
+
+    @contextlib.asynccontextmanager
+    async def _killed(self, target: str, **where: Any) -> AsyncIterator[float]:
+        fault = await asyncio.to_thread(self._chaos.kill, target, **where)
+        yield fault.time
+        await asyncio.to_thread(fault.heal)
+
+    async def prepare(self) -> None:
+        """Leases of five seconds, and pods that have to outlive every kill."""
+        for machine, manager in itertools.product(self._site.servers, MANAGERS):
+            path = self._site.place.machine_root(machine) / f"etc/kubernetes/manifests/{manager}.yaml"
+            line = "    - --leader-elect=true\n"
+            path.write_text(path.read_text().replace(line, line + "".join(f"    - {flag}\n" for flag in LEASE_FLAGS)))
+        await until(lambda: self._api.apply(resources.DEPLOYMENTS, hurt_cluster.deployment("bystander", BYSTANDERS)), "a Deployment is taken")
+        await until(lambda: self._api.apply(resources.SERVICES, hurt_cluster.service("bystander", "bystander")), "a Service is taken")
+
+        async def is_prepared() -> bool:
+            await asyncio.sleep(0.5)
+            leases = [await self._api.get(resources.LEASES, "kube-system", manager) for manager in MANAGERS]
+            pods, _ = await self._api.list_all(resources.PODS, "kube-system", label_selector=f"component in ({','.join(MANAGERS)})")
+            anew = [pod for pod in pods if LEASE_FLAGS[0] in pod["spec"]["containers"][0]["command"] and pod["status"].get("phase") == "Running"]
+            has_leases = all(lease["spec"].get("leaseDurationSeconds") == 5 for lease in leases)
+            return has_leases and len(anew) == len(MANAGERS) * len(self._site.servers) and len(self.bystanders()) == BYSTANDERS
+
+        await until(is_prepared, "the managers run with short leases")
+
+    def bystanders(self) -> set[tuple[int, int]]:
+        found = processes.running(self._site.place, {name: pid for name, (_, pid) in self._site.machines().items()})
+        return {(each.pid, each.started) for each in found if each.pod.startswith("default/bystander-")}
+
+
+def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
+    with hurt_cluster.running() as place:
+        where, recording, results = site.of(place), hurt_cluster.Recording(place), place.root / "failover.json"
+
+        async def work(stop: asyncio.Event, begun: Callable[[], None]) -> None:
+            times: dict[str, list[float]] = {kind: [] for kind in only}
+            async with rest.Client(where.balanced, timeout_s=5.0) as api:
+                killer, failure = Killer(where, api), ""
+                await killer.prepare()
+                before, began = killer.bystanders(), time.monotonic()
+                try:
+                    for turn in itertools.takewhile(lambda _: not stop.is_set() and time.monotonic() - began < limit_s, range(kills)):
+                        for kind in only:
+                            await asyncio.sleep(random.random())  # not in step with any timer
+                            times[kind].append(await getattr(killer, kind)(turn))
+                        said = ", ".join(f"{kind} {each[-1]:.2f} s" for kind, each in times.items())
+                        print(f"round {turn + 1} of {kills}, after {time.monotonic() - began:.0f} s: {said}", file=sys.stderr, flush=True)
+                except (ChaosError, CommandError) as error:
+                    failure = str(error)
+                results.write_text(json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure}))
+
+        Chaos(place).leader()  # starts the keeper of faults, from the host
+        try:
+            with recording.on(), site.at_switch(place, work) as errand, contextlib.suppress(KeyboardInterrupt):
+                errand.wait()
+        except CommandError as error:
+            sys.exit(f"error: {error}")
+        is_met = show(**json.loads(results.read_text()))
+        return recording.judge() and is_met
+
+
+def show(times: dict[str, list[float]], restarted: int, failure: str) -> bool:
+    lines, is_met = [["", "kills", "p50", "p99", "longest", "target", ""]], not restarted and not failure
+    for kind, values in times.items():
+        if values:
+            figure, p50, p99 = FIGURES[kind], percentile(values, 0.5), percentile(values, 0.99)
+            has_met = p50 <= figure.p50_target_s and p99 <= figure.p99_target_s
+            target = f"p50 {figure.p50_target_s:g} s, " * (figure.p50_target_s < math.inf) + f"p99 {figure.p99_target_s:g} s"
+            lines.append(
+                [
+                    figure.title,
+                    str(len(values)),
+                    *(table.shown(each, "s") for each in (p50, p99, max(values))),
+                    target,
+                    "met" if has_met else "MISSED",
+                ]
+            )
+            is_met &= has_met
+    table.show(lines)
+    print(f"\nPods on the worker that were restarted: {restarted} of {BYSTANDERS}" + f"\nThe run ended early: {failure}" * bool(failure))
+    return is_met

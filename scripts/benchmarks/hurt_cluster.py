@@ -1,0 +1,102 @@
+"""What `failover` and `soak` share: a cluster of three control planes and a worker in a folder of its own, and the checker's recording beside what is done to it."""
+
+import asyncio
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from kubette.cli.check import history, recorder, report, verdict
+from kubette.cli.errors import CommandError
+from kubette.client import rest
+from kubette.machines import layout
+
+NAME = "bench"
+PAUSE_S = 0.2  # between two calls of a recording client: six clients make some 30 calls a second
+SETTLE_S = 120.0
+LOOK_S, GIVE_UP_S = 0.05, 120.0
+
+
+def command(*words: str) -> list[str]:
+    return [str(Path(sys.executable).with_name("kubette")), *words, f"--name={NAME}"]
+
+
+def kubette(*words: str) -> None:
+    done = subprocess.run(command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode:
+        sys.exit(f"kubette {' '.join(words)} failed:\n{done.stdout}")
+
+
+@contextlib.contextmanager
+def running() -> Iterator[layout.Layout]:
+    home = Path(tempfile.mkdtemp(prefix="kubette-bench-"))
+    os.environ |= {"KUBETTE_HOME": str(home), "KUBECONFIG": str(home / "kubeconfig")}
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        port = probe.getsockname()[1]
+    print(f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {os.getloadavg()[0]:.1f} before the start; {home}", flush=True)
+    try:
+        kubette("up", f"--api-port={port}", "--control-planes=3", "--workers=1")
+        yield layout.of(NAME)
+    finally:
+        subprocess.run(command("down", "--purge"), capture_output=True, check=False)
+        shutil.rmtree(home, ignore_errors=True)
+
+
+class Recording:
+    """`kubette check` for as long as the block lasts."""
+
+    def __init__(self, place: layout.Layout) -> None:
+        self._place = place
+        self._path = place.root / "history.jsonl"
+
+    @contextlib.contextmanager
+    def on(self) -> Iterator[None]:
+        with self._path.open("w") as file, recorder.recording(self._place, recorder.Plan(None, SETTLE_S, PAUSE_S), file):
+            yield
+
+    def judge(self) -> bool:
+        """Prints the verdicts. What is needed to look into a violation outlasts the cluster."""
+        with self._path.open() as file:
+            recorded = history.parse(file)
+        verdicts = verdict.judge(recorded)
+        print(f"\n{report.text(recorded, verdicts)}", flush=True)
+        if report.outcome(*verdicts) == report.HOLDS:
+            return True
+        kept = Path(tempfile.mkdtemp(prefix="kubette-history-"))
+        shutil.copy(self._path, kept)
+        for machine in self._place.load().machines:
+            with contextlib.suppress(OSError):
+                shutil.copytree(self._place.machine_root(machine.name) / "var/log/pods", kept / machine.name)
+        print(f"The history and the pods' logs: {kept}")
+        return False
+
+
+async def until(condition: Callable[[], Awaitable[object]], what: str) -> None:
+    give_up = time.monotonic() + GIVE_UP_S
+    while time.monotonic() < give_up:
+        with contextlib.suppress(*rest.FAILURES):
+            if await condition():
+                return
+        await asyncio.sleep(LOOK_S)
+    raise CommandError(f"not after {GIVE_UP_S:.0f} s: {what}")
+
+
+def deployment(name: str, replicas: int, **pod: Any) -> dict[str, Any]:
+    labels = {"app": name}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": "nginx"}], **pod}}
+    return {
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
+    }
+
+
+def service(name: str, app: str) -> dict[str, Any]:
+    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"selector": {"app": app}, "ports": [{"port": 80}]}}
