@@ -20,6 +20,7 @@ log = logs.logger(__name__)
 LIBRARIES = (
     "asyncio",
     "concurrent.futures",
+    "encodings.idna",
     "multiprocessing.connection",
     "ssl",
     "uvloop",
@@ -39,13 +40,20 @@ LIBRARIES = (
     "cryptography.hazmat.primitives.serialization",
     "cryptography.hazmat.primitives.asymmetric.rsa",
     "cryptography.hazmat.primitives.asymmetric.ec",
-    "kubette.machines.local_path.provisioner",  # what the gateway runs once there is an API
+)
+# What our programs import only when they have work, so that their --help is quick. Each machine would do it anew, into pages of its own.
+AT_WORK = (
+    "kubette.etcd.app",
+    "kubette.kube_apiserver.app",
+    "kubette.kubeadm.cli.init_join",
+    "kubette.kubelet.app",
+    "kubette.machines.local_path.provisioner",
     "kubette.machines.resource_metrics.server",
+    "kubette.runtime.app",
 )
 
-
-# Imported by a machine's process when it has work, never here: its bytecode is there when the package was compiled as a whole.
-_LATE_MODULE = "kubelet/app.py"
+# Never imported here: its bytecode is there when the package was compiled as a whole.
+_LATE_MODULE = "runtime/stand_ins/wget.py"
 
 
 def compile_sources() -> None:
@@ -61,11 +69,13 @@ def compile_sources() -> None:
 def load() -> None:
     """Import everything. A program that cannot be imported is named in the log and starts cold."""
     compile_sources()
-    modules = [*LIBRARIES, *sorted({value.partition(":")[0] for value in programs.PROGRAMS.values()})]
+    # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
+    gc.disable()
+    modules = [*LIBRARIES, *AT_WORK, *sorted({value.partition(":")[0] for value in programs.PROGRAMS.values()})]
     for module in modules:
         try:
             importlib.import_module(module)
         except Exception as error:
             log.warning("Warm import failed", module=module, err=error)
-    gc.collect()
     gc.freeze()
+    gc.enable()
