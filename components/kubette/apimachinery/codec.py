@@ -112,13 +112,21 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
         obj = decode_yaml(body, repeated)
     else:
         obj = decode_json(body)
-        if find_duplicates:
+        if find_duplicates and _may_repeat(body, obj):
             repeated = [f'duplicate field "{path}"' for path in duplicate_keys(body)]
     if obj is None:
         obj = {}
     if not isinstance(obj, dict):
         raise CodecError(f"json: cannot unmarshal {go_values.kind(obj)} into Go value of type {_TYPE_META}")
     return Decoded(obj, tuple(repeated))
+
+
+def _may_repeat(body: bytes, obj: Any) -> bool:
+    """Each key has its colon: where the decoded value has as many as the text, none was lost. An escape could hide one."""
+    try:
+        return b"\\u003" in body or orjson.dumps(obj).count(b":") != body.count(b":")
+    except orjson.JSONEncodeError:  # deeper than it writes
+        return True
 
 
 def duplicate_keys(body: bytes) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ A value is a whole number of nanos: upstream keeps no finer precision either, an
 
 import re
 from dataclasses import dataclass
-from functools import total_ordering
+from functools import lru_cache, total_ordering
 from typing import Any
 
 _NANO = 10**9
@@ -84,6 +84,11 @@ def parse(text: Any) -> Quantity:
     text = str(text)
     if len(text) > _LENGTH_MAX:
         raise ValueError("unable to parse numeric part of quantity")
+    return _parse(text)
+
+
+@lru_cache(maxsize=1024)  # a cluster's pods ask for the same few amounts, and each write reads them several times
+def _parse(text: str) -> Quantity:
     matched = _QUANTITY.fullmatch(text)
     if matched is None or not (matched[2] or matched[3]):
         if re.fullmatch(r"[+-]?[0-9.]+[eEinumkKMGTP]+[-+]?[0-9]*", text) and text.count(".") <= 1:

@@ -1,5 +1,6 @@
 """Pure: RFC 3339 times as the API writes them, and ages as kubectl prints them. Seconds since the epoch in and out."""
 
+import functools
 import re
 from datetime import UTC, datetime
 
@@ -7,11 +8,17 @@ _RFC3339 = re.compile(r"(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:\.(\d+))
 
 # The years 1 to 9999 in UTC; an offset may lead out of them.
 _FIRST, _LAST = -62135596800, 253402300799
+_WHOLE_LENGTH = len("2026-01-02T03:04:05Z")
 
 
 def format_time(seconds: float) -> str:
     """metav1.Time: whole seconds, `2026-01-02T03:04:05Z`."""
-    return datetime.fromtimestamp(int(seconds // 1), UTC).isoformat().replace("+00:00", "Z")
+    return _format_whole(int(seconds // 1))
+
+
+@functools.lru_cache(maxsize=512)  # the times of objects that change together are of the same few seconds
+def _format_whole(seconds: int) -> str:
+    return datetime.fromtimestamp(seconds, UTC).isoformat().replace("+00:00", "Z")
 
 
 def format_micro_time(seconds: float) -> str:
@@ -21,6 +28,11 @@ def format_micro_time(seconds: float) -> str:
 
 def parse_time(text: str) -> float:
     """Either form, any offset; raises ValueError in the manner of Go's `time.Parse`."""
+    return _parse(text) if len(text) == _WHOLE_LENGTH else _parse.__wrapped__(text)
+
+
+@functools.lru_cache(maxsize=512)
+def _parse(text: str) -> float:
     matched = _RFC3339.fullmatch(text)
     if matched is None:
         raise ValueError(f'parsing time "{text}" as "2006-01-02T15:04:05Z07:00": cannot parse "{text}" as "2006"')

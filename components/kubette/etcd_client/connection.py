@@ -6,12 +6,14 @@ for good. Here all that has arrived is read at once, and all requests of a turn 
 
 import asyncio
 import struct
+from collections.abc import Mapping
 from typing import cast
 from urllib.parse import unquote
 
 import hpack
 
 from kubette.etcd_api.errors import Code
+from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
@@ -73,7 +75,6 @@ class Connection(asyncio.Protocol):
         self.refusal, self.settled = "", asyncio.Event()
         self._loop = asyncio.get_running_loop()
         self._target = [(":method", "POST"), (":scheme", scheme), (":authority", authority)]
-        self._encoder, self._decoder = hpack.Encoder(), hpack.Decoder()
         self._calls: dict[int, Call] = {}
         self._sending: dict[int, Call] = {}
         self._has_room = asyncio.Event()
@@ -85,7 +86,7 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        self._send(SETTINGS, 0, 0, _SETTING.pack(ENABLE_PUSH, 0) + _SETTING.pack(INITIAL_WINDOW_SIZE, WINDOW))
+        self._send(SETTINGS, 0, 0, _SETTING.pack(HEADER_TABLE_SIZE, 0) + _SETTING.pack(ENABLE_PUSH, 0) + _SETTING.pack(INITIAL_WINDOW_SIZE, WINDOW))
         self.acknowledge(0, WINDOW)
         self._flush()
         self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
@@ -132,8 +133,8 @@ class Connection(asyncio.Protocol):
         call = Call(self, self._next_stream, request, is_unary, self._first_window)
         self._next_stream += 2
         self._calls[call.stream] = call
-        headers = [*self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata]
-        self._send(HEADERS, END_HEADERS, call.stream, self._encoder.encode(headers))
+        block = header_blocks.encode(*self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata)
+        self._send(HEADERS, END_HEADERS, call.stream, header_blocks.NO_TABLE + block if call.stream == 1 else block)
         self.send_rest(call)
         return call
 
@@ -240,12 +241,10 @@ class Connection(asyncio.Protocol):
             raise ValueError("header block too large")
         else:
             self._header_block += payload
-        if flags & END_HEADERS:
-            headers = dict(self._decoder.decode(self._header_block))  # also of a call that is gone: the table must follow
-            if call is not None and self._header_flags & END_STREAM:
-                self._finished(call, headers)
+        if flags & END_HEADERS and call is not None and self._header_flags & END_STREAM:
+            self._finished(call, header_blocks.decode(self._header_block))
 
-    def _finished(self, call: Call, trailers: dict[str, str]) -> None:
+    def _finished(self, call: Call, trailers: Mapping[str, str]) -> None:
         failure = None
         if "grpc-status" not in trailers:
             failure = EtcdError(Code.UNAVAILABLE, "server closed the stream without sending trailers", definite=False)
@@ -254,8 +253,6 @@ class Connection(asyncio.Protocol):
         self.end(call, failure, is_cut_off=bool(call.unsent) or not call.is_unary)
 
     def _settings(self, settings: dict[int, int]) -> None:
-        if HEADER_TABLE_SIZE in settings:
-            self._encoder.header_table_size = settings[HEADER_TABLE_SIZE]
         self._calls_max = settings.get(MAX_CONCURRENT_STREAMS, self._calls_max)
         growth = settings.get(INITIAL_WINDOW_SIZE, self._first_window) - self._first_window
         self._first_window += growth

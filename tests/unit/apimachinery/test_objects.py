@@ -64,6 +64,11 @@ def test_duplicate_keys_are_found_with_their_path() -> None:
     assert codec.decode_object(b'{"a":[{"b":1,"b":2}]}', find_duplicates=True).duplicates == ('duplicate field "a[0].b"',)
 
 
+@pytest.mark.parametrize("body", [rb'{"a":"x:y","a":1}', rb'{"a":1,"a":"\u003a"}', rb'{"a":1,"\u0061":2}', rb'{ "a" : {} , "a" : "\u003A" }'])
+def test_no_spelling_hides_a_duplicate_key(body: bytes) -> None:
+    assert codec.decode_object(body, find_duplicates=True).duplicates == ('duplicate field "a"',)
+
+
 def test_yaml_is_read_as_json_would_be() -> None:
     assert codec.decode(b"a: 2020-01-01\nb: 0644\nc: yes\nd: null\n1: x\n", codec.YAML) == {
         "a": "2020-01-01",

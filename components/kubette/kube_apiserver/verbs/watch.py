@@ -7,10 +7,11 @@ off: it lists again. What goes wrong once the stream has begun is an ERROR event
 
 import asyncio
 from collections.abc import Iterable, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 import orjson
 from aiohttp import web
+from aiohttp.http import StreamWriter
 
 from kubette.apimachinery import protobuf_encoding, status, watch
 from kubette.apimachinery.status import ApiError
@@ -39,12 +40,14 @@ class Sink(Protocol):
 class _Chunks:
     """Frames one after another in a chunked response."""
 
-    def __init__(self, response: web.StreamResponse) -> None:
-        self._response = response
+    def __init__(self, request: web.BaseRequest) -> None:
+        self._writer, self._connection = cast(StreamWriter, request.writer), request.protocol
 
     async def send(self, frames: Iterable[bytes]) -> None:
-        async with asyncio.timeout(WRITE_TIMEOUT_S):
-            await self._response.write(b"".join(frames))
+        await self._writer.write(b"".join(frames), drain=False)
+        if self._connection.writing_paused:  # only then a timer: it costs as much as the writing
+            async with asyncio.timeout(WRITE_TIMEOUT_S):
+                await self._writer.drain()
 
 
 class _Messages:
@@ -87,7 +90,7 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
     await response.prepare(request)
     audit.started(request, 200)
     # The headers leave at once: clients wait for them before they consider the watch open.
-    await watcher.run(_Chunks(response))
+    await watcher.run(_Chunks(request))
     await response.write_eof()
     return response
 
