@@ -10,12 +10,12 @@ from collections.abc import Callable
 
 import yaml
 
-from kubette.cli import default_storage, external_etcd, journal, kubeadm_config, kubeconfig_file, readiness, tree_writer
+from kubette.cli import default_storage, external_etcd, journal, kubeadm_config, kubeconfig_file, leader_leases, readiness, tree_writer
 from kubette.cli.errors import PhaseError
 from kubette.cli.hard_way_files import Tree
 from kubette.cli.machine_commands import Batch
 from kubette.cli.progress import Progress
-from kubette.machines import client, launch, layout, spec
+from kubette.machines import client, clocks, launch, layout, spec
 from kubette.stdx import go_yaml
 
 READY_TIMEOUT_S = 240.0
@@ -120,13 +120,14 @@ class BringUp:
                 except client.ControlError as error:
                     raise PhaseError("machine", str(error), []) from error
                 self._pids[status["name"]] = status["pid"]
-                self._started[status["name"]] = status["startedAt"]
+                self._started[status["name"]] = clocks.read(self._place, status["name"]).wall_at(status["startedAt"])  # as its leases tell it
 
     def _wait_api(self) -> None:
         with self._progress.phase("Starting the control plane"):
             failure = readiness.wait_api(self._place.kubeconfig, API_TIMEOUT_S)
             if failure:
                 raise PhaseError("kube-apiserver", f"the API server did not answer within {API_TIMEOUT_S:.0f} s: {failure}", [])
+            leader_leases.release(self._place.kubeconfig, self._started)
 
     def _wait_runtimes(self) -> None:
         """kubeadm's preflight asks the container runtime: the machines are up when theirs is."""

@@ -8,10 +8,11 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cli import common_flags, kubeconfig_file
+from kubette.cli.chaos import journal
 from kubette.cli.errors import CommandError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagSet
-from kubette.machines import cgroups, client, layout, namespaces, power, spec
+from kubette.machines import cgroups, client, clocks, layout, namespaces, power, spec
 from kubette.stdx import descriptors
 
 END_TIMEOUT_S = 10.0
@@ -52,20 +53,22 @@ def stop(place: layout.Layout, timeout_s: float | None = None) -> bool:
         os.close(pidfd)
         if not ended:
             raise CommandError(f'the supervisor of cluster "{place.root.name}" did not end')
+    journal.wait_for_keeper(place)  # it undoes faults on the disks, which must not meet a purge
     place.control_socket.unlink(missing_ok=True)  # left behind by a supervisor that was killed
     cgroups.remove_leftovers(place.root.name)
+    clocks.calm(place)
     return was_running
 
 
 def purge(place: layout.Layout) -> None:
     """Remove all data of a stopped cluster."""
-    _remove_tree(place)
+    remove_tree(place)
     if not layout.clusters():
         with contextlib.suppress(OSError):  # images stay; an empty folder need not
             place.image_store.rmdir()
 
 
-def _remove_tree(place: layout.Layout) -> None:
+def remove_tree(place: layout.Layout) -> None:
     if os.geteuid() == 0:
         shutil.rmtree(place.root)
         return

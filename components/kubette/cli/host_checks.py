@@ -1,5 +1,6 @@
 """What `kubette up` refuses before it touches anything: no rights, no space, a port in use."""
 
+import contextlib
 import errno
 import os
 import shutil
@@ -61,6 +62,23 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool) -> socket.socket:
             if is_chosen or (port == wanted and port not in _ports_of_others(name)):
                 raise CommandError(f"port {port} on {HOST_ADDRESS} is already in use{_user_of(port)}; choose another with --api-port") from None
     raise CommandError(f"no free port from {wanted} on; choose one with --api-port")
+
+
+def reserve_port_after(port: int) -> socket.socket:
+    """The next free one that no stopped cluster will ask for either; failing that, any."""
+    remembered = {place.load().api_port for place in layout.clusters()}
+    for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
+        if candidate not in remembered:
+            with contextlib.suppress(OSError):
+                return _listen(candidate)
+    return reserve_any_port()
+
+
+def reserve_any_port() -> socket.socket:
+    try:
+        return _listen(0)
+    except OSError as error:
+        raise CommandError(f"cannot listen on {HOST_ADDRESS}: {error.strerror}") from error
 
 
 def _listen(port: int) -> socket.socket:

@@ -1,0 +1,149 @@
+"""A faithful copy of a machine's disk: owners, modes, times, attributes, hard links, holes, and the whiteouts of overlays.
+
+It can be brought up to date, so that most of it is made while the machine runs and only the rest while it stands still. Whoever writes
+there is not trusted: every step is relative to an open folder, and no link is followed.
+"""
+
+import contextlib
+import errno
+import os
+import shutil
+import stat
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+_CHUNK_BYTES = 256 << 10
+_ZEROS = bytes(_CHUNK_BYTES)
+_TIME_GRAIN_NS = 1_000_000_000  # two writes within it may leave one ctime
+_READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+_CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, errno.ESPIPE, errno.ENXIO, errno.EINVAL)
+
+
+class TreeCopy:
+    """Of the folder `source` at `target`, which must not exist. Raises OSError with the path that could not be copied."""
+
+    def __init__(self, source: Path, target: Path) -> None:
+        self._source, self._target = source, target
+        target.mkdir(mode=0o700)
+        self._settled_before_ns = target.stat().st_ctime_ns - _TIME_GRAIN_NS
+        self._copied: dict[str, tuple[int, int]] = {}  # path to the inode and ctime that its copy is of
+        self._first_names: dict[int, str] = {}
+        self._is_draft = False
+        self._distrusted: Collection[int] = ()
+
+    def draft(self) -> None:
+        """While the source is being written."""
+        self._run(is_draft=True, distrusted=())
+
+    def finish(self, distrusted: Collection[int] = ()) -> None:
+        """While nobody writes. `distrusted` are inodes that change without their ctime, as those do that are mapped into memory."""
+        self._run(is_draft=False, distrusted=distrusted)
+
+    def _run(self, is_draft: bool, distrusted: Collection[int]) -> None:
+        self._is_draft, self._distrusted, self._first_names = is_draft, distrusted, {}
+        with _opened(self._source, _READ | os.O_DIRECTORY) as source, _opened(self._target, _READ | os.O_DIRECTORY) as target:
+            self._folder(source, target, "")
+
+    def _folder(self, source: int, target: int, prefix: str) -> None:
+        names, present = os.listdir(source), set(os.listdir(target))
+        for name in present.difference(names):
+            _remove(target, name)
+        for name in names:
+            try:
+                self._entry(source, target, name, prefix + name, name in present)
+            except OSError as error:
+                if self._is_draft and error.errno in _CHANGED_MEANWHILE:
+                    continue
+                if not str(error.filename).startswith("/"):
+                    error.filename = str(self._source / prefix / name)
+                raise
+        _take_attributes(source, target)
+
+    def _entry(self, source: int, target: int, name: str, path: str, is_present: bool) -> None:
+        found = os.lstat(name, dir_fd=source)
+        if stat.S_ISDIR(found.st_mode):
+            if is_present and not stat.S_ISDIR(os.lstat(name, dir_fd=target).st_mode):
+                os.unlink(name, dir_fd=target)
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o700, dir_fd=target)
+            with _opened(name, _READ | os.O_DIRECTORY, source) as inner, _opened(name, _READ | os.O_DIRECTORY, target) as copy:
+                self._folder(inner, copy, f"{path}/")
+            return
+        stamp = (found.st_ino, found.st_ctime_ns)
+        if not is_present or self._copied.pop(path, None) != stamp or found.st_ino in self._distrusted:
+            if is_present:
+                _remove(target, name)
+            if found.st_ino in self._first_names:
+                os.link(self._target / self._first_names[found.st_ino], name, dst_dir_fd=target, follow_symlinks=False)
+            elif stat.S_ISREG(found.st_mode):
+                _copy_file(source, target, name)
+            elif stat.S_ISSOCK(found.st_mode):
+                return  # nobody would listen there
+            else:
+                _copy_special(source, target, name, found)
+        if found.st_nlink > 1:
+            self._first_names.setdefault(found.st_ino, path)
+        if found.st_ctime_ns < self._settled_before_ns:
+            self._copied[path] = stamp
+
+
+@contextlib.contextmanager
+def _opened(name: str | Path, flags: int, folder: int | None = None) -> Iterator[int]:
+    fd = os.open(name, flags, 0o600, dir_fd=folder)
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+
+
+def _remove(folder: int, name: str) -> None:
+    try:
+        os.unlink(name, dir_fd=folder)
+    except IsADirectoryError:
+        shutil.rmtree(name, dir_fd=folder)
+
+
+def _copy_file(source: int, target: int, name: str) -> None:
+    """Zeros become holes: etcd's log is 64 MB of them, which its first fsync would have to write."""
+    with _opened(name, _READ, source) as original, _opened(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, target) as copy:
+        size, at = os.fstat(original).st_size, 0
+        while (at := _next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
+            at += len(chunk) if _ZEROS.startswith(chunk) else os.pwrite(copy, chunk, at)
+        os.ftruncate(copy, size)
+        _take_attributes(original, copy)
+
+
+def _next_data(fd: int, at: int, size: int) -> int:
+    try:
+        return os.lseek(fd, at, os.SEEK_DATA) if at < size else size
+    except OSError as error:
+        if error.errno != errno.ENXIO:
+            raise
+        return size
+
+
+def _copy_special(source: int, target: int, name: str, found: os.stat_result) -> None:
+    if stat.S_ISLNK(found.st_mode):
+        os.symlink(os.readlink(name, dir_fd=source), name, dir_fd=target)
+    else:
+        os.mknod(name, found.st_mode, found.st_rdev, dir_fd=target)
+        os.chmod(name, stat.S_IMODE(found.st_mode), dir_fd=target)
+    os.chown(name, found.st_uid, found.st_gid, dir_fd=target, follow_symlinks=False)
+    os.utime(name, ns=(found.st_atime_ns, found.st_mtime_ns), dir_fd=target, follow_symlinks=False)
+
+
+def _take_attributes(original: int, copy: int) -> None:
+    """The owner first: to change it clears set-uid bits and capabilities."""
+    found = os.fstat(original)
+    os.fchown(copy, found.st_uid, found.st_gid)
+    os.fchmod(copy, stat.S_IMODE(found.st_mode))
+    try:
+        names = os.listxattr(original)
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:
+            raise
+        names = []
+    for name in names:
+        if name != "security.selinux":  # the host's policy labels new files
+            os.setxattr(copy, name, os.getxattr(original, name))
+    os.utime(copy, ns=(found.st_atime_ns, found.st_mtime_ns))

@@ -1,0 +1,109 @@
+"""A copy of a disk is that disk, also when it was drafted while the disk was written."""
+
+import mmap
+import os
+import random
+import shutil
+import socket
+import stat
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kubette.machines import layout, tree_copy
+from kubette.machines.tree_copy import TreeCopy
+
+
+def described(root: Path) -> dict[str, Any]:
+    found, names = {}, {}
+    for path in sorted(root.rglob("*")):
+        info = path.lstat()
+        content = os.readlink(path) if path.is_symlink() else path.read_bytes() if stat.S_ISREG(info.st_mode) else None
+        name = str(path.relative_to(root))
+        found[name] = (info.st_mode, info.st_uid, info.st_gid, info.st_mtime_ns, content, names.setdefault(info.st_ino, name))
+    return found
+
+
+@pytest.fixture
+def source(tmp_path: Path) -> Path:
+    (tmp_path / "source").mkdir()
+    return tmp_path / "source"
+
+
+def test_modes_links_and_pipes_are_kept_and_no_link_is_followed(source: Path, tmp_path: Path) -> None:
+    (source / "folder").mkdir(mode=0o710)
+    (source / "folder/program").write_text("text")
+    (source / "folder/program").chmod(0o4750)
+    (source / "twin").hardlink_to(source / "folder/program")
+    (source / "outside").symlink_to(tmp_path)
+    os.mkfifo(source / "pipe")
+    expected = described(source)
+    with socket.socket(socket.AF_UNIX) as listener, layout.in_directory_of(source / "socket") as name:
+        listener.bind(name)
+    TreeCopy(source, tmp_path / "copy").finish()
+    assert described(tmp_path / "copy") == expected
+
+
+@pytest.mark.root
+def test_owners_attributes_and_whiteouts_are_kept(source: Path, tmp_path: Path) -> None:
+    (source / "file").touch()
+    os.chown(source / "file", 1000, 2000)
+    os.setxattr(source / "file", "trusted.overlay.opaque", b"y")
+    os.mknod(source / "whiteout", stat.S_IFCHR, 0)
+    TreeCopy(source, tmp_path / "copy").finish()
+    assert described(tmp_path / "copy") == described(source)
+    assert os.getxattr(tmp_path / "copy/file", "trusted.overlay.opaque") == b"y"
+
+
+def test_zeros_take_no_room(source: Path, tmp_path: Path) -> None:
+    (source / "wal").write_bytes(b"head" + bytes(4 << 20) + b"middle" + bytes(1 << 20))
+    TreeCopy(source, tmp_path / "copy").finish()
+    assert (tmp_path / "copy/wal").read_bytes() == (source / "wal").read_bytes()
+    assert (tmp_path / "copy/wal").stat().st_blocks * 512 < 1 << 20
+
+
+def test_only_what_changed_or_is_mapped_is_copied_again(source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tree_copy, "_TIME_GRAIN_NS", -(10**12))  # as if the files were old
+    for name in ("same", "grown", "mapped"):
+        (source / name).write_bytes(b"old")
+    with open(source / "mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
+        memory[:] = b"one"
+        copy = TreeCopy(source, tmp_path / "copy")
+        copy.draft()
+        memory[:] = b"two"
+    (tmp_path / "copy/same").write_bytes(b"the draft's")
+    (source / "new").write_bytes(b"newer")
+    (source / "new").rename(source / "grown")
+    copy.finish({(source / "mapped").stat().st_ino})
+    assert [(tmp_path / "copy" / name).read_bytes() for name in ("same", "grown", "mapped")] == [b"the draft's", b"newer", b"two"]
+
+
+def change(root: Path, rng: random.Random) -> None:
+    folder = rng.choice([root, *(path for path in sorted(root.rglob("*")) if path.is_dir() and not path.is_symlink())])
+    path, kind = folder / rng.choice("abc"), rng.choice(["file", "folder", "link", "twin", "nothing", "append"])
+    regular = [one for one in sorted(root.rglob("*")) if one.is_file() and not one.is_symlink() and not one.is_relative_to(path)]
+    shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink(missing_ok=True)
+    if kind == "file":
+        path.write_bytes(rng.randbytes(3))
+    elif kind == "folder":
+        path.mkdir()
+    elif kind == "link":
+        path.symlink_to("nowhere")
+    elif kind == "twin" and regular:
+        path.hardlink_to(rng.choice(regular))
+    elif kind == "append" and regular:
+        rng.choice(regular).write_bytes(rng.randbytes(3))
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_whatever_changes_after_the_draft_the_copy_ends_equal(source: Path, tmp_path: Path, seed: int) -> None:
+    rng = random.Random(seed)
+    for _ in range(25):
+        change(source, rng)
+    copy = TreeCopy(source, tmp_path / "copy")
+    copy.draft()
+    for _ in range(8):
+        change(source, rng)
+    copy.finish()
+    assert described(tmp_path / "copy") == described(source)
