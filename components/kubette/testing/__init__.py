@@ -1,1 +1,5 @@
-"""Clusters and faults for other people's tests."""
+"""Clusters for other people's tests: the pytest plugin (`plugin.py`), and what its fixtures hand out (`cluster.py`, `events.py`).
+
+Every pytest of an environment that has kubette imports this package, so it imports nothing. pytest's process starts no machine itself:
+a keeper does (`keeper.py`), which outlives it just long enough to remove them.
+"""

@@ -1,1 +1,71 @@
-"""The pytest plugin, found by its entry point."""
+"""The fixtures. Nothing else of kubette is imported, and nothing is done, until a test asks for one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, cast
+
+import pytest
+
+if TYPE_CHECKING:
+    from kubette.cli.chaos.api import Chaos
+    from kubette.testing.clusters import Clusters
+    from kubette.testing.programs import Kubectl
+
+
+class _Position:
+    """Which test runs, and which is next: a fixture of the session is not told."""
+
+    item: pytest.Item
+    next_item: pytest.Item | None
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> None:
+        self.item, self.next_item = item, nextitem
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addini("kubette_boot_ahead", "Boot the next test's cluster while this test runs (default: true; never with xdist).", "bool", default=True)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(_Position(), "kubette-position")
+
+
+@pytest.fixture(scope="session")
+def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
+    """Call it for a fresh cluster, with the flags of `kubette up`: kubette_cluster(control_planes=3, workers=1).
+
+    The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all who ask there share one.
+    """
+    from kubette.testing.clusters import Clusters
+
+    boots_ahead = pytestconfig.getini("kubette_boot_ahead") and not hasattr(pytestconfig, "workerinput")
+    clusters = Clusters(cast(_Position, pytestconfig.pluginmanager.get_plugin("kubette-position")), pytestconfig.rootpath, boots_ahead)
+    pytestconfig.pluginmanager.register(clusters)
+    yield clusters
+    pytestconfig.pluginmanager.unregister(clusters)
+    clusters.close()
+
+
+@pytest.fixture
+def kubectl(kubette_cluster: Clusters) -> Kubectl:
+    """The real kubectl for the test's cluster: kubectl("get", "pods") answers what it printed."""
+    return kubette_cluster.following(lambda cluster: cluster.kubectl)
+
+
+@pytest.fixture
+def chaos(kubette_cluster: Clusters) -> Iterator[Chaos]:
+    """Faults in the test's cluster: with chaos.kill("etcd", leader=True): ... What is left in force is healed when the test ends."""
+    with kubette_cluster.faults() as door:
+        yield door
+
+
+@pytest.fixture
+def api_client(kubette_cluster: Clusters) -> Any:
+    """The official client's ApiClient for the test's cluster: kubernetes.client.CoreV1Api(api_client)."""
+    import importlib.util
+
+    if importlib.util.find_spec("kubernetes") is None:
+        pytest.fail("the fixture api_client is the official client's ApiClient, which is not installed: pip install kubernetes", pytrace=False)
+    return kubette_cluster.following(lambda cluster: cluster.api_client)

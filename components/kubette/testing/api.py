@@ -1,0 +1,110 @@
+"""The reads that the plugin makes itself. They block: a test may be inside an event loop of its own, and a thread would outlive it."""
+
+import contextlib
+import http.client
+import json
+import socket
+import time
+import urllib.parse
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from kubette.apimachinery.status import ApiError
+from kubette.client import kubeconfig, rest
+from kubette.client.resources import Resource
+from kubette.client.transport import Transport
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.testing.errors import ClusterError
+
+Object = dict[str, Any]
+
+TIMEOUT_S = 60.0
+SILENCE_S = 10.0  # after which another connection is tried: the server behind this one may be paused
+PAUSE_S = 0.1
+DISCOVERY_LAG_S = 5.0  # one API server of several may hear of a new kind later than the others
+LOST = (OSError, http.client.HTTPException)
+
+
+def is_passing(error: Exception) -> bool:
+    return not isinstance(error, ApiError) or error.code >= 500 or error.code == 429
+
+
+def is_called(name: str, group: str, resource: Object) -> bool:
+    """As kubectl takes names: plural, singular, kind or short name, with or without the group."""
+    own, _, wanted_group = name.lower().partition(".")
+    known = (resource["name"], resource.get("singularName"), resource["kind"].lower(), *(resource.get("shortNames") or ()))
+    return "/" not in resource["name"] and own in known and wanted_group in ("", group)
+
+
+class Answer(NamedTuple):
+    """Its body is still to be read."""
+
+    sock: socket.socket
+    response: http.client.HTTPResponse
+
+    def line(self, silence_s: float) -> bytes:
+        self.sock.settimeout(silence_s)
+        return self.response.readline()
+
+    def close(self) -> None:
+        self.response.close()
+        self.sock.close()
+
+
+class Api:
+    """As the cluster's administrator. What fails because a part of the cluster does is tried again."""
+
+    def __init__(self, path: Path) -> None:
+        config = kubeconfig.from_file(str(path))
+        self.server, self._context = config.server, Transport(config).tls_context()
+
+    def get(self, path: str, params: Mapping[str, str] | None = None, timeout_s: float = TIMEOUT_S) -> Object:
+        """Raises ApiError or TimeoutError."""
+        deadline = SYSTEM_CLOCK.monotonic() + timeout_s
+        while True:
+            try:
+                with contextlib.closing(self.open(path, params or {}, SILENCE_S)) as answer:
+                    return dict(json.loads(answer.response.read()))
+            except (ApiError, *LOST) as error:
+                if not is_passing(error):
+                    raise
+                if SYSTEM_CLOCK.monotonic() >= deadline:
+                    raise TimeoutError(f"no answer to GET {path} within {timeout_s:g} s: {error}") from None
+            time.sleep(PAUSE_S)
+
+    def open(self, path: str, params: Mapping[str, str], silence_s: float) -> Answer:
+        """One try; the caller closes the answer. Raises ApiError, or one of LOST."""
+        connection = http.client.HTTPSConnection(self.server.removeprefix("https://"), timeout=silence_s, context=self._context)
+        headers = {"Accept": "application/json", "User-Agent": "kubette-pytest"}
+        try:
+            connection.request("GET", f"{path}?{urllib.parse.urlencode(params)}", headers=headers)
+            answer = Answer(connection.sock, connection.getresponse())
+            if answer.response.status >= 300:
+                raise rest.api_error(answer.response.status, answer.response.read())
+        except BaseException:
+            connection.close()
+            raise
+        return answer
+
+    def resource(self, name: str) -> Resource:
+        """Raises ClusterError."""
+        deadline = SYSTEM_CLOCK.monotonic() + DISCOVERY_LAG_S
+        while True:
+            is_last_try = SYSTEM_CLOCK.monotonic() >= deadline
+            for group, version, found in self._discovered():
+                if is_called(name, group, found):
+                    return Resource(group, version, found["name"], found["kind"], found["namespaced"])
+            if is_last_try:
+                raise ClusterError(f'the server doesn\'t have a resource type "{name}"')
+            time.sleep(PAUSE_S)
+
+    def _discovered(self) -> Iterator[tuple[str, str, Object]]:
+        yield from (("", "v1", found) for found in self.get("/api/v1")["resources"])
+        for group in self.get("/apis")["groups"]:
+            for version in [group["preferredVersion"], *(other for other in group["versions"] if other != group["preferredVersion"])]:
+                try:
+                    listed = self.get(f"/apis/{version['groupVersion']}", timeout_s=0)
+                except (ApiError, TimeoutError):
+                    continue  # an aggregated server that is away
+                yield from ((group["name"], version["version"], found) for found in listed["resources"])

@@ -1,0 +1,128 @@
+"""A watch for tests: it goes on from where it was when its API server dies, and is read when the test waits for something."""
+
+import collections
+import json
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple, Self
+
+from kubette.apimachinery import status
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.testing.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, Object, is_passing
+
+SHOWN_MAX = 10
+
+
+class Event(NamedTuple):
+    type: str  # ADDED, MODIFIED or DELETED
+    object: Object
+
+    @property
+    def name(self) -> str:
+        return str(self.object["metadata"]["name"])
+
+    @property
+    def status(self) -> Object:
+        """Empty while the object has none."""
+        return self.object.get("status") or {}
+
+    def __repr__(self) -> str:
+        return f"<{self.type} {self.name} at {self.object['metadata']['resourceVersion']}>"
+
+
+def differences(before: Mapping[str, Object], after: Mapping[str, Object]) -> list[Event]:
+    """Of objects by uid."""
+    events = [Event("DELETED", one) for uid, one in before.items() if uid not in after]
+    for uid, one in after.items():
+        if uid not in before:
+            events.append(Event("ADDED", one))
+        elif before[uid]["metadata"]["resourceVersion"] != one["metadata"]["resourceVersion"]:
+            events.append(Event("MODIFIED", one))
+    return events
+
+
+class Events:
+    """What there is when the block is entered comes first, as ADDED; then every change.
+
+    `seen` has the events that were taken so far, `objects` the newest that is known of each object, by uid. When the server no longer has the
+    changes (410), they are made up from a new list, as an informer does, and `relists` counts that.
+    """
+
+    def __init__(self, api: Api, path: str, selectors: Mapping[str, str]) -> None:
+        self._api, self._path, self._selectors = api, path, {key: value for key, value in selectors.items() if value}
+        self._stream: Answer | None = None
+        self._waiting: collections.deque[Event] = collections.deque()
+        self._revision = ""
+        self.seen: list[Event] = []
+        self.objects: dict[str, Object] = {}
+        self.relists = 0
+
+    def __enter__(self) -> Self:
+        self._list(TIMEOUT_S)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._hang_up()
+
+    def __iter__(self) -> Iterator[Event]:
+        """Never ends: raises TimeoutError after a minute without an event."""
+        while True:
+            yield self.until(lambda _: True)
+
+    def until(self, wanted: Callable[[Event], object], timeout: float = TIMEOUT_S) -> Event:
+        """The next event that is wanted. Raises TimeoutError after so many seconds."""
+        __tracebackhide__ = True
+        deadline = SYSTEM_CLOCK.monotonic() + timeout
+        while True:
+            while self._waiting:
+                self.seen.append(event := self._waiting.popleft())
+                if wanted(event):
+                    return event
+            if (left_s := deadline - SYSTEM_CLOCK.monotonic()) <= 0:
+                raise TimeoutError(f"no such event of {self._path} within {timeout:g} s; the last were {self.seen[-SHOWN_MAX:]}")
+            self._read(left_s)
+
+    def _read(self, left_s: float) -> None:
+        try:
+            if self._revision:
+                self._read_line(left_s)
+            else:
+                self._list(left_s)
+                self.relists += 1
+        except (status.ApiError, *LOST) as error:
+            self._hang_up()
+            if isinstance(error, status.ApiError) and error.code == 410:
+                self._revision = ""
+            elif not is_passing(error):
+                raise
+            time.sleep(PAUSE_S)
+
+    def _read_line(self, left_s: float) -> None:
+        if self._stream is None:
+            params = {**self._selectors, "watch": "true", "allowWatchBookmarks": "true", "resourceVersion": self._revision}
+            self._stream = self._api.open(self._path, params, min(left_s, SILENCE_S))
+        line = self._stream.line(min(left_s, SILENCE_S))
+        if not line.endswith(b"\n"):
+            raise ConnectionAbortedError
+        event = Event(**json.loads(line))
+        if event.type == "ERROR":
+            raise status.from_status(event.object)
+        self._revision = event.object["metadata"]["resourceVersion"]
+        if event.type == "DELETED":
+            self.objects.pop(event.object["metadata"]["uid"], None)
+        elif event.type != "BOOKMARK":
+            self.objects[event.object["metadata"]["uid"]] = event.object
+        if event.type != "BOOKMARK":
+            self._waiting.append(event)
+
+    def _list(self, timeout_s: float) -> None:
+        listed = self._api.get(self._path, self._selectors, timeout_s)
+        kind = {"apiVersion": listed["apiVersion"], "kind": listed["kind"].removesuffix("List")}
+        objects = {item["metadata"]["uid"]: {**kind, **item} for item in listed["items"]}
+        self._waiting.extend(differences(self.objects, objects))
+        self.objects, self._revision = objects, listed["metadata"]["resourceVersion"]
+
+    def _hang_up(self) -> None:
+        if self._stream is not None:
+            self._stream.close()
+            self._stream = None

@@ -1,0 +1,134 @@
+"""The keeper of a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when pytest has ended, however that was.
+
+It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the second of imports.
+An order is a JSON object with a descriptor, on which one line answers: null, or why it failed.
+"""
+
+import contextlib
+import json
+import os
+import select
+import shutil
+import signal
+import socket
+import sys
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import setproctitle
+
+from kubette.cli import up
+from kubette.cli.errors import CommandError, PhaseError
+from kubette.component_base.flags import FlagError
+from kubette.machines import client, launch, layout, machine, namespaces, spec, warm
+from kubette.testing import booting, prepared, runs
+from kubette.testing.errors import ClusterError
+
+ORDER_BYTES_MAX = 1 << 16
+_EXPLAINED = (ClusterError, CommandError, FlagError, OSError, client.ControlError, launch.LaunchError, spec.SpecError)
+
+
+class Keeper:
+    def __init__(self, run: runs.Run) -> None:
+        self._run = run
+        self._states = prepared.States(run.home / runs.FOLDER / "prepared")
+        self._children: set[int] = set()
+
+    def serve(self, orders: socket.socket, pytest_fd: int) -> None:
+        """Until pytest says so, or is gone. Its descriptor tells that even if a child of it holds the socket."""
+        try:
+            self._fork(lambda: _sweep(self._run.home))
+            while pytest_fd not in select.select([orders.fileno(), pytest_fd], [], [])[0]:
+                order, fds, _, _ = socket.recv_fds(orders, ORDER_BYTES_MAX, 1)
+                if not order:
+                    break
+                self._reap()
+                self._take(json.loads(order), fds[0])
+        finally:
+            for which in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
+                signal.signal(which, signal.SIG_IGN)
+            for child in self._children:
+                os.kill(child, signal.SIGTERM)
+            for child in self._children:
+                os.waitpid(child, 0)
+            _remove(self._run)
+            self._reap()
+
+    def _take(self, order: dict[str, Any], answer_fd: int) -> None:
+        def work() -> None:
+            machine.close_all_but({0, 1, 2, answer_fd})
+            outcome = self._outcome(order)
+            with contextlib.suppress(BrokenPipeError):
+                os.write(answer_fd, json.dumps(outcome).encode() + b"\n")
+            if order["do"] == "remove" and outcome is None:
+                booting.remove(layout.of(order["name"]))  # its ports are free, and no test need wait for the disk
+
+        self._fork(work)
+        os.close(answer_fd)
+
+    def _outcome(self, order: dict[str, Any]) -> str | None:
+        place = layout.of(order["name"])
+        try:
+            if order["do"] == "start":
+                booting.start(place, order["flags"], self._states)
+            elif order["do"] == "fork":
+                booting.start_copy(layout.of(order["source"]), place)
+            else:
+                booting.stop(place)
+        except PhaseError as error:
+            return "\n  ".join([str(error), *error.tail])
+        except _EXPLAINED as error:
+            return str(error)
+        return None
+
+    def _fork(self, work: Callable[[], None]) -> None:
+        if child := os.fork():
+            self._children.add(child)
+            return
+        try:
+            work()
+        except Exception:  # who waits for an answer is shown this
+            traceback.print_exc()
+        finally:
+            os._exit(0)
+
+    def _reap(self) -> None:
+        with contextlib.suppress(ChildProcessError):
+            while child := os.waitpid(-1, os.WNOHANG)[0]:
+                self._children.discard(child)
+
+
+def _remove(run: runs.Run) -> None:
+    """What resists stays with the run's folder, for a later run to try again."""
+    failures = []
+    for place in run.places():
+        try:
+            booting.remove(place)
+        except _EXPLAINED as error:
+            failures.append(error)
+    if failures:
+        raise ExceptionGroup(f"cannot remove the clusters of run {run.folder.name}", failures)
+    shutil.rmtree(run.folder)
+
+
+def _sweep(home: Path) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # a short run waits for it
+    for run, _ in runs.abandoned(home):
+        _remove(run)
+
+
+def main(folder: str, orders_fd: str, pytest_fd: str) -> None:
+    run = runs.Run(Path(folder))
+    setproctitle.setproctitle(f"kubette: keeper {run.folder.name}")
+    # Supervisors are its children then: a runner that kills a whole tree of processes finds them.
+    namespaces.adopt_orphans()
+    warm.load()
+    up.interrupt_on_signals()
+    with contextlib.suppress(KeyboardInterrupt):
+        Keeper(run).serve(socket.socket(fileno=int(orders_fd)), int(pytest_fd))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,91 @@
+"""pytest's side of the keeper: starting it, and telling it what to do."""
+
+import itertools
+import json
+import os
+import socket
+import subprocess
+import sys
+from typing import Any
+
+from kubette.cli import host_checks
+from kubette.cli.errors import CommandError
+from kubette.cli.machine_commands import tail
+from kubette.machines import layout, own_python
+from kubette.stdx import descriptors
+from kubette.testing import runs
+from kubette.testing.errors import ClusterError
+
+
+class Order:
+    """One that was given. Waiting needs no time limit: each of the keeper's steps has one."""
+
+    def __init__(self, place: layout.Layout, answer_fd: int, run: runs.Run) -> None:
+        self.place, self._run = place, run
+        self._answers, self._line = os.fdopen(answer_fd, "rb"), b""
+
+    def wait(self) -> layout.Layout:
+        """Raises ClusterError."""
+        if not self._answers.closed:
+            with self._answers:
+                self._line = self._answers.readline()
+        if not self._line:
+            raise ClusterError("\n  ".join(["the keeper of this run's clusters has ended", *tail(self._run.log)]))
+        if failure := json.loads(self._line):
+            raise ClusterError(failure)
+        return self.place
+
+
+class Orders:
+    """Raises ClusterError."""
+
+    def __init__(self) -> None:
+        try:
+            host_checks.check_folder(layout.home())
+            self._run, self._lock = runs.begin(layout.home())
+        except (CommandError, OSError) as error:
+            raise ClusterError(str(error)) from None
+        self._numbers = itertools.count(1)
+        self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        named, myself = own_python.folders(), descriptors.pidfd_open(os.getpid())
+        python = own_python.write(self._run.folder / "python", named) if named else sys.executable
+        with theirs, open(self._run.log, "ab") as log:
+            # A session of its own: neither Ctrl-C nor the kill of a process group reaches it.
+            self._keeper = subprocess.Popen(
+                [python, "-P", "-m", "kubette.testing.keeper", self._run.folder, str(theirs.fileno()), str(myself)],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={**os.environ, "KUBETTE_HOME": str(self._run.home)},
+                pass_fds=(theirs.fileno(), myself, self._lock),
+                start_new_session=True,
+            )
+        os.close(myself)
+
+    def start(self, flags: tuple[str, ...]) -> Order:
+        return self._give(self._run.place(next(self._numbers)), do="start", flags=flags)
+
+    def fork(self, source: layout.Layout) -> Order:
+        return self._give(self._run.place(next(self._numbers)), do="fork", source=source.root.name)
+
+    def remove(self, place: layout.Layout) -> Order:
+        return self._give(place, do="remove")
+
+    def _give(self, place: layout.Layout, **order: Any) -> Order:
+        answer_fd, theirs = os.pipe()
+        try:
+            socket.send_fds(self._socket, [json.dumps({**order, "name": place.root.name}).encode()], [theirs])
+        except ConnectionError:
+            pass  # who waits for the answer is told that the keeper has ended
+        finally:
+            os.close(theirs)
+        return Order(place, answer_fd, self._run)
+
+    def close(self) -> None:
+        """Returns when nothing of the run is left."""
+        self._socket.shutdown(socket.SHUT_RDWR)
+        self._socket.close()
+        self._keeper.wait()
+        os.close(self._lock)
+        if self._run.folder.exists():
+            raise ClusterError("\n  ".join(["clusters of this run are left, for the next run to remove", *tail(self._run.log)]))

@@ -1,0 +1,64 @@
+"""Prepared states: stopped clusters that are only ever copied, in `$KUBETTE_HOME/.pytest/prepared/SHAPE/SOURCE/`.
+
+A state gets its name by a rename when it is whole. Whoever makes, copies or removes one holds the lock of its shape, so that of many workers one prepares and the others wait.
+"""
+
+import contextlib
+import hashlib
+import json
+import os
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import kubette
+from kubette.cli import down
+from kubette.cli.errors import CommandError
+from kubette.machines import layout, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.testing import runs
+
+AGE_S_MAX = 12 * 3600.0  # what a new cluster has does not last: its bootstrap token and the tokens of its pods
+
+
+class States:
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._source = folder, _source_digest()
+
+    @contextlib.contextmanager
+    def of(self, cluster: spec.Cluster, hollow_config: bytes) -> Iterator[layout.Layout]:
+        """Where the state for such a cluster is, or is to be put; it is the caller's alone for the block."""
+        self._remove_old()
+        folder = self._folder / _digest(json.dumps(cluster.to_json()).encode() + hollow_config)
+        with runs.locked(folder):
+            yield layout.Layout(folder / self._source)
+
+    def _remove_old(self) -> None:
+        for folder in self._folder.glob("*"):
+            with contextlib.suppress(OSError, CommandError), contextlib.ExitStack() as stack:
+                stack.callback(os.close, runs.lock(folder, wait=False))
+                for state in map(layout.Layout, list(folder.iterdir())):
+                    if not state.exists() or abs(SYSTEM_CLOCK.wall() - state.cluster_file.stat().st_mtime) > AGE_S_MAX:
+                        discard(state)
+
+
+def discard(state: layout.Layout) -> None:
+    """From the first step on it is no state any more."""
+    state.cluster_file.unlink(missing_ok=True)
+    if state.root.exists():
+        down.remove_tree(state)
+
+
+def _source_digest() -> str:
+    """Of all that decides what a new cluster is like: this package, and the Python that its machines see."""
+    package = Path(kubette.__file__).parent
+    total = hashlib.sha256(f"{sys.version} {sys.base_prefix} {package} {os.geteuid()}".encode())
+    for folder, inner, names in os.walk(package, followlinks=True):
+        inner[:] = sorted(name for name in inner if name not in ("__pycache__", "examples"))
+        for name in sorted(names):
+            total.update(name.encode() + Path(folder, name).read_bytes())
+    return _digest(total.digest())
+
+
+def _digest(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]

@@ -1,0 +1,66 @@
+"""What the report of a failed test tells of a cluster. Logs are read from the machines' disks, so that they are there when the API is not."""
+
+import datetime
+import shlex
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from kubette.cli import diagnosis, journal
+from kubette.cli.chaos import journal as faults
+from kubette.cli.machine_commands import tail
+from kubette.testing.cluster import Cluster
+
+LINES_OF_OWN, LINES_OF_SYSTEM, ROWS_MAX, LOGS_MAX = 40, 5, 40, 30
+ANSWER_TIMEOUT_S = 20.0
+_LOOKS = (("nodes",), ("pods", "--all-namespaces", "--output=wide"), ("events", "--all-namespaces", "--sort-by=.metadata.resourceVersion"))
+
+
+def sections(cluster: Cluster) -> list[tuple[str, str]]:
+    """Titles and texts; what the test itself has brought comes last, next to the summary."""
+    found = [*_system_logs(cluster), *_looks(cluster), ("faults", _faults(cluster)), *_own_logs(cluster)]
+    return [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
+
+
+def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
+    for words in _LOOKS:
+        try:
+            done = cluster.kubectl.run("get", *words, timeout=ANSWER_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            yield words[0], [f"no answer within {ANSWER_TIMEOUT_S:.0f} s"]
+            return
+        lines = (done.stdout + done.stderr).splitlines()
+        yield words[0], lines[-1:] if done.returncode else lines[:1] + lines[1:][-ROWS_MAX:]
+        if done.returncode:
+            return
+
+
+def _faults(cluster: Cluster) -> list[str]:
+    return [
+        f"{datetime.datetime.fromtimestamp(one['time'], datetime.UTC):%H:%M:%S.%f} {one['event']}: {one['command']}: {one['proof']}"
+        for one in faults.read(cluster.place)[-ROWS_MAX:]
+    ]
+
+
+def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
+    for root in sorted(cluster.place.root.glob("machines/*"))[:LOGS_MAX]:
+        lines = journal.tail(root, "", 2 * LINES_OF_SYSTEM)
+        for folder in sorted(root.glob("var/log/pods/kube-system_*/*")):
+            lines += [f"{folder.name}: {diagnosis.content(line)}" for log in _runs(folder)[-1:] for line in tail(log, LINES_OF_SYSTEM)]
+        yield f"journal and system pods of {root.name}", lines
+
+
+def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
+    folders = [one for one in sorted(cluster.place.root.glob("machines/*/var/log/pods/*/*")) if not one.parent.name.startswith("kube-system_")]
+    for folder in folders[:LOGS_MAX]:
+        pod = "/".join(folder.parent.name.split("_")[:2])
+        for log in _runs(folder)[-2:]:  # the one before tells why a container crashed
+            restarted = f" after restart {log.stem}" if int(log.stem) else ""
+            yield f"log of {pod}, container {folder.name}{restarted}", [diagnosis.content(line) for line in tail(log, LINES_OF_OWN)]
+    for started in cluster.started:
+        code = started.process.poll()
+        yield f"output of {shlex.join(started.command)}", tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"])
+
+
+def _runs(folder: Path) -> list[Path]:
+    return sorted((log for log in folder.glob("*.log") if log.stem.isdecimal() and not log.is_symlink()), key=lambda log: int(log.stem))

@@ -1,0 +1,74 @@
+"""A run is one pytest process that uses clusters. It has a folder in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its keeper lives, and its clusters bear its name."""
+
+import contextlib
+import fcntl
+import os
+import secrets
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from kubette.machines import layout
+
+FOLDER = ".pytest"  # no cluster can have this name
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    folder: Path
+
+    @property
+    def home(self) -> Path:
+        return self.folder.parents[2]
+
+    @property
+    def log(self) -> Path:
+        """What its keeper has to say."""
+        return self.folder / "keeper.log"
+
+    def place(self, number: int) -> layout.Layout:
+        return layout.Layout(self.home / f"pytest-{self.folder.name}-{number}")
+
+    def places(self) -> list[layout.Layout]:
+        return [layout.Layout(root) for root in sorted(self.home.glob(f"pytest-{self.folder.name}-*"))]
+
+
+def lock(folder: Path, wait: bool = True) -> int:
+    """The descriptor that holds it. Raises BlockingIOError instead of waiting."""
+    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        fcntl.flock(fd, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+    except BaseException:
+        os.close(fd)
+        raise
+    return fd
+
+
+@contextlib.contextmanager
+def locked(folder: Path) -> Iterator[None]:
+    """It is made if it is not there."""
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    fd = lock(folder)
+    try:
+        yield
+    finally:
+        fcntl.flock(fd, fcntl.LOCK_UN)  # children that were forked meanwhile share it
+        os.close(fd)
+
+
+def begin(home: Path) -> tuple[Run, int]:
+    """A new run, and its lock."""
+    with locked(home / FOLDER / "runs"):
+        run = Run(home / FOLDER / "runs" / secrets.token_hex(4))
+        run.folder.mkdir()
+        return run, lock(run.folder)
+
+
+def abandoned(home: Path) -> list[tuple[Run, int]]:
+    """Those whose keeper was killed too, or lost power; each with its lock, which is the caller's now."""
+    found = []
+    with locked(home / FOLDER / "runs"):
+        for folder in (home / FOLDER / "runs").iterdir():
+            with contextlib.suppress(OSError):
+                found.append((Run(folder), lock(folder, wait=False)))
+    return found
