@@ -48,19 +48,33 @@ class Authority:
         self.cert = self._write(f"{name}.crt", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
         self.key = self._write(f"{name}-ca.key", _pem(self._key))
 
-    def _builder(self, subject: x509.Name, key: ec.EllipticCurvePrivateKey) -> x509.CertificateBuilder:
+    def _builder(
+        self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, years: tuple[int, int] = (_BEGIN.year, _END.year)
+    ) -> x509.CertificateBuilder:
         builder = x509.CertificateBuilder().subject_name(subject).issuer_name(self._name).public_key(key.public_key())
-        return builder.serial_number(x509.random_serial_number()).not_valid_before(_BEGIN).not_valid_after(_END)
+        begin, end = (_BEGIN.replace(year=year) for year in years)
+        return builder.serial_number(x509.random_serial_number()).not_valid_before(begin).not_valid_after(end)
 
     def _write(self, name: str, content: bytes) -> str:
         path = self._directory / name.replace(":", "_").replace("/", "_")
         path.write_bytes(content)
         return str(path)
 
-    def issue(self, common_name: str, *, addresses: Sequence[str] = (), names: Sequence[str] = (), organization: str = "") -> Issued:
-        """A certificate for servers and clients."""
+    def issue(
+        self,
+        common_name: str,
+        *,
+        addresses: Sequence[str] = (),
+        names: Sequence[str] = (),
+        organization: str = "",
+        years: tuple[int, int] = (_BEGIN.year, _END.year),
+        usage: x509.ObjectIdentifier | None = None,
+    ) -> Issued:
+        """A certificate for servers and clients, unless it is for one `usage`; good from the beginning of one year to that of another."""
         key = ec.generate_private_key(ec.SECP256R1())
-        builder = self._builder(_name(common_name, organization), key)
+        builder = self._builder(_name(common_name, organization), key, years)
+        if usage is not None:
+            builder = builder.add_extension(x509.ExtendedKeyUsage([usage]), critical=False)
         alternatives: list[x509.GeneralName] = [x509.IPAddress(ipaddress.ip_address(each)) for each in addresses]
         alternatives += [x509.DNSName(each) for each in names]
         if alternatives:

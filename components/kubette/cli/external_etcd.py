@@ -41,10 +41,10 @@ def etcd_tree(machine: spec.Machine, pairs: hard_way_files.Pairs, unit: str) -> 
     made = hard_way_files.Tree()
     for stem, pair in pairs.items():
         made.add_pair(f"{PKI}/{stem}", pair)
-    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}", unit)
+    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}", unit, 0o600)
     made.links[f"{hard_way_files.UNITS_DIRECTORY}/multi-user.target.wants/{UNIT}"] = f"/{hard_way_files.UNITS_DIRECTORY}/{UNIT}"
     values = f"Environment=NODE_NAME={machine.name}\nEnvironment=INTERNAL_IP={machine.address}\n"
-    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{values}")
+    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{values}", 0o600)
     return made
 
 

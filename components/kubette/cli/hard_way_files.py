@@ -54,7 +54,7 @@ def tree(cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: dict
     """All that `machine` needs. `units` is unit name → text, `pairs` what `hard_way_certificates.issue` made; the key is that of the whole cluster."""
     made = Tree()
     for unit in units_of(machine):
-        made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit].replace(spec.POD_NETWORK, cluster.pod_network))
+        made.add(f"{UNITS_DIRECTORY}/{unit}", units[unit].replace(spec.POD_NETWORK, cluster.pod_network), 0o600)
         made.links[f"{UNITS_DIRECTORY}/multi-user.target.wants/{unit}"] = f"/{UNITS_DIRECTORY}/{unit}"
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
@@ -68,7 +68,7 @@ def tree(cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: dict
 
 def _environment(made: Tree, unit: str, values: dict[str, str]) -> None:
     lines = "".join(f"Environment={name}={value}\n" for name, value in values.items())
-    made.add(f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{lines}")
+    made.add(f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf", f"# What differs from machine to machine.\n[Service]\n{lines}", 0o600)
 
 
 def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> dict[str, Any]:
@@ -101,7 +101,7 @@ def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs
     own = f"kubelet/{machine.name}"
     made.add_pair("var/lib/kubelet/kubelet", pairs[own])
     made.add_yaml("var/lib/kubelet/kubeconfig", _kubeconfig(cluster.endpoint, f"system:node:{machine.name}", pairs, own), 0o600)
-    made.add_yaml("var/lib/kubelet/kubelet-config.yaml", kubelet_configuration(cluster, machine))
+    made.add_yaml("var/lib/kubelet/kubelet-config.yaml", kubelet_configuration(cluster, machine), 0o600)
     made.add_yaml("var/lib/kube-proxy/kubeconfig", _kubeconfig(cluster.endpoint, "system:kube-proxy", pairs, "kube-proxy"), 0o600)
     made.add_yaml("var/lib/kube-proxy/kube-proxy-config.yaml", proxy_configuration(cluster))
 
@@ -122,6 +122,7 @@ def scheduler_configuration() -> dict[str, Any]:
         "apiVersion": "kubescheduler.config.k8s.io/v1",
         "kind": "KubeSchedulerConfiguration",
         "clientConnection": {"kubeconfig": f"/{KUBERNETES}/kube-scheduler.kubeconfig"},
+        "enableProfiling": False,
         "leaderElection": {"leaderElect": True},
     }
 

@@ -10,6 +10,7 @@ from kubette.machines import spec
 CONFIG = "root/kubeadm-config.yaml"
 AUDIT_POLICY, AUDIT_LOGS = "etc/kubernetes/audit-policy.yaml", "var/log/kubernetes/audit"
 AUDIT_FLAGS = {
+    "audit-log-maxage": "30",
     "audit-log-maxbackup": "2",
     "audit-log-maxsize": "20",
     "audit-log-path": f"/{AUDIT_LOGS}/audit.log",

@@ -239,7 +239,7 @@ class App:
             hosts = [self.config.advertise_address, "127.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]
             hosts.append(str(self.config.service_range.network_address + 1))
             cert, key = serving_cert.ensure(options.cert_dir, [*hosts, *([options.external_hostname] if options.external_hostname else [])])
-        context = tls.server_context(cert, key, options.client_ca_file)
+        context = tls.server_context(cert, key, options.client_ca_file, min_version=options.tls_min_version, cipher_suites=options.tls_cipher_suites)
         # A client whose certificate has expired is told 401, not cut off: the authenticator looks at the time.
         context.verify_flags |= tls.NO_CHECK_TIME
         if options.requestheader_client_ca_file:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from kubette.component_base import feature_gates, flags, run, version
+from kubette.component_base import feature_gates, flags, profiling, run, tls_names, version
 from kubette.kube_apiserver.audit import options as audit_options
 
 AUTHORIZATION_MODES = ("AlwaysAllow", "AlwaysDeny", "Node", "RBAC")
@@ -102,6 +102,7 @@ def flag_set() -> flags.FlagSet:
     f.int("min-request-timeout", 1800, "The minimum number of seconds a handler must keep a watch open before timing it out.")
     f.bool("enable-aggregator-routing", False, "A webhook's Service without endpoints fails as such, and not as its cluster IP would.")
     f.bool("aggregator-reject-forwarding-redirect", True, "Redirections by aggregated API servers are not passed on to clients.")
+    profiling.add_flag(f)
     f.string("proxy-client-cert-file", "", "Client certificate used to prove the identity of the aggregator when it must call out during a request.")
     f.string("proxy-client-key-file", "", "Private key for the client certificate of the aggregator.")
     f.duration("request-timeout", 60, "The duration a handler must keep a request open before timing it out.")
@@ -112,14 +113,18 @@ def flag_set() -> flags.FlagSet:
     f.strings("requestheader-username-headers", (), "List of request headers to inspect for usernames.")
     f.configuration_map("runtime-config", "A set of key=value pairs that enable or disable built-in APIs.")
     f.int("secure-port", 6443, "The port on which to serve HTTPS with authentication and authorization.")
+    f.bool("service-account-extend-token-expiration", False, "Make the tokens that are projected into pods good for a year, for old clients.")
     f.strings("service-account-issuer", (), "Identifier of the service account token issuer; the first is used to issue, all are accepted.")
     f.strings("service-account-key-file", (), "File containing PEM-encoded x509 keys, used to verify ServiceAccount tokens.")
+    f.bool("service-account-lookup", True, "If true, validate ServiceAccount tokens exist in etcd as part of authentication.")
     f.string("service-account-signing-key-file", "", "Path to the file that contains the current private key of the service account token issuer.")
     f.string("service-cluster-ip-range", "10.0.0.0/24", "A CIDR notation IP range from which to assign service cluster IPs.")
     f.string("service-node-port-range", "30000-32767", "A port range to reserve for services with NodePort visibility.")
     f.duration("shutdown-delay-duration", 0, "Time to delay the termination. During that time the server keeps serving requests normally.")
     f.string("storage-backend", "etcd3", "The storage backend for persistence. Options: 'etcd3' (default).")
     f.string("tls-cert-file", "", "File containing the default x509 Certificate for HTTPS.")
+    f.strings("tls-cipher-suites", (), "Comma-separated list of cipher suites for the server. If omitted, those of the TLS library are used.")
+    f.string("tls-min-version", "", f"Minimum TLS version supported. Possible values: {', '.join(tls_names.VERSIONS)}")
     f.string("tls-private-key-file", "", "File containing the default x509 private key matching --tls-cert-file.")
     f.string("token-auth-file", "", "If set, the file that will be used to secure the secure port of the API server via token authentication.")
     f.int("v", 0, "number for the log level verbosity", "v")
@@ -168,6 +173,12 @@ def load(options: Any) -> Config:
         faults.append(f"--apiserver-count should be a positive number, but value '{options.apiserver_count}' provided")
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
         faults.append("--tls-cert-file and --tls-private-key-file must be specified together")
+    try:
+        tls_names.openssl_ciphers(options.tls_cipher_suites)
+    except ValueError as error:
+        faults.append(str(error))
+    if options.tls_min_version not in ("", *tls_names.VERSIONS):
+        faults.append(f'unknown tls version "{options.tls_min_version}"')
     if bool(options.kubelet_client_certificate) != bool(options.kubelet_client_key):
         faults.append("--kubelet-client-certificate and --kubelet-client-key must be specified together")
     if bool(options.proxy_client_cert_file) != bool(options.proxy_client_key_file):

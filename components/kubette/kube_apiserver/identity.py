@@ -99,10 +99,11 @@ def build(options: Any, lister: Lister, lifetimes: Histogram | None = None) -> I
         if not (options.service_account_issuer or options.warnings):
             raise StartupError("--service-account-issuer is a required flag")
         key_files = options.service_account_key_file or [options.service_account_signing_key_file]
-        tokens = ServiceAccountToken(options.service_account_issuer, key_files, audiences, lister)
+        tokens = ServiceAccountToken(options.service_account_issuer, key_files, audiences, lister, options.service_account_lookup)
         known.append(tokens)
     if options.service_account_issuer and options.service_account_signing_key_file:
-        issuer = TokenIssuer(options.service_account_issuer[0], options.service_account_signing_key_file)
+        extended = audiences if options.service_account_extend_token_expiration else ()
+        issuer = TokenIssuer(options.service_account_issuer[0], options.service_account_signing_key_file, extended)
     elif options.warnings:
         # Deprecated flags: the unit is that of an older cluster, from before the API server issued tokens.
         log.warning(

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from kubette.client.elected import add_leader_election_flags, add_serving_flags
-from kubette.component_base import feature_gates, version
+from kubette.component_base import feature_gates, profiling, version
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import controllers
@@ -22,6 +22,7 @@ def flag_set() -> FlagSet:
     )
     _generic(flags)
     add_serving_flags(flags, PORT)
+    profiling.add_flag(flags)
     add_leader_election_flags(flags, "kube-controller-manager")
     _workers(flags)
     _nodes(flags)

@@ -62,7 +62,7 @@ class PodNetwork:
         if not first or first == self.pod_cidr():
             return
         self._configuration.parent.mkdir(parents=True, exist_ok=True)
-        files.write_atomic(self._configuration, json.dumps(conflist(first), indent=2) + "\n")
+        files.write_atomic(self._configuration, json.dumps(conflist(first), indent=2) + "\n", 0o600)
         log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=first)
 
     def pod_cidr(self) -> str:

@@ -116,7 +116,9 @@ def test_a_worker_has_its_kubelet_and_kube_proxy_and_no_key_of_an_authority() ->
 @pytest.mark.parametrize("name", ["controlplane", "node01"])
 def test_what_is_secret_is_for_root_alone(name: str) -> None:
     for path, (_, mode) in tree(SOLO, name).files.items():
-        assert mode == (0o600 if path.endswith((".key", "kubeconfig", "encryption-config.yaml")) else 0o644), path
+        assert mode == (
+            0o600 if path.endswith((".key", "kubeconfig", "encryption-config.yaml", ".service", ".conf", "kubelet-config.yaml")) else 0o644
+        ), path
 
 
 def test_the_drop_in_of_the_kubeadm_packages_has_no_say() -> None:

@@ -27,10 +27,10 @@ def is_legacy(claims: Object) -> bool:
 
 
 class LegacyTokens:
-    """`write` puts a changed Secret back; it is there once the server can write."""
+    """`write` puts a changed Secret back; it is there once the server can write. Without `looks_up` the signature is enough."""
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
+    def __init__(self, lister: Lister, looks_up: bool = True) -> None:
+        self._lister, self._looks_up = lister, looks_up
         self.write: Callable[[Object], Awaitable[None]] | None = None
 
     async def account(self, token: str, claims: Object) -> UserInfo:
@@ -40,6 +40,9 @@ class LegacyTokens:
         )
         if claims["sub"] != f"system:serviceaccount:{namespace}:{name}":
             raise Unauthorized("sub claim is invalid")
+        user = UserInfo(claims["sub"], uid, ("system:serviceaccounts", f"system:serviceaccounts:{namespace}"), {})
+        if not self._looks_up:
+            return user
         secret = await self._lister.get("", "secrets", namespace, secret_name)
         if secret is None or meta.is_being_deleted(secret):
             raise Unauthorized("Token has been invalidated")
@@ -57,7 +60,7 @@ class LegacyTokens:
                 f" TokenRequest API or manually created secret-based tokens, or remove the '{INVALID_SINCE}' label from the secret to temporarily"
                 " allow use of this token"
             )
-        return UserInfo(f"system:serviceaccount:{namespace}:{name}", uid, ("system:serviceaccounts", f"system:serviceaccounts:{namespace}"), {})
+        return user
 
     async def _note_use(self, secret: Object) -> None:
         today = timestamps.format_time(SYSTEM_CLOCK.wall())[:10]

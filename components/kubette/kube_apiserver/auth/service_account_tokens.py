@@ -20,6 +20,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 MIN_EXPIRATION_S = 600
 MAX_EXPIRATION_S = 1 << 32
+_PROJECTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600  # what the volume of every pod asks for, and what it may be given instead
 _CACHED_TOKENS = 1024  # verifying a signature costs more than most requests
 
 
@@ -63,10 +64,10 @@ def _algorithm(key: Any) -> str:
 
 
 class TokenIssuer:
-    """Signs tokens with --service-account-signing-key-file."""
+    """Signs tokens with --service-account-signing-key-file. Those of pods for the audiences `extended` outlive the expiry that is told."""
 
-    def __init__(self, issuer: str, signing_key_file: str) -> None:
-        self.issuer = issuer
+    def __init__(self, issuer: str, signing_key_file: str, extended: Sequence[str] = ()) -> None:
+        self.issuer, self._extended = issuer, frozenset(extended)
         try:
             self._key = private_keys.load(Path(signing_key_file).read_bytes())
         except (OSError, ValueError) as error:
@@ -83,27 +84,28 @@ class TokenIssuer:
         now = int(SYSTEM_CLOCK.wall())
         metadata = account["metadata"]
         private = {"namespace": namespace, "serviceaccount": {"name": metadata["name"], "uid": metadata["uid"]}, **bound}
+        is_extended = lifetime_s == _PROJECTED_S and "pod" in bound and self._extended.issuperset(audiences)
         claims = {
             "aud": list(audiences),
-            "exp": now + lifetime_s,
+            "exp": now + (_EXTENDED_S if is_extended else lifetime_s),
             "iat": now,
             "iss": self.issuer,
             "jti": str(uuid.uuid4()),
-            "kubernetes.io": private,
+            "kubernetes.io": private | ({"warnafter": now + lifetime_s} if is_extended else {}),
             "nbf": now,
             "sub": f"system:serviceaccount:{namespace}:{metadata['name']}",
         }
-        return jwt.encode(claims, self._key, algorithm=self._alg, headers={"kid": self._kid}), float(claims["exp"])  # type: ignore[arg-type]
+        return jwt.encode(claims, self._key, algorithm=self._alg, headers={"kid": self._kid}), float(now + lifetime_s)  # type: ignore[arg-type]
 
 
 class ServiceAccountToken:
     """Recognises tokens signed by any of --service-account-key-file."""
 
-    def __init__(self, issuers: Sequence[str], key_files: Sequence[str], audiences: Sequence[str], lister: Lister) -> None:
+    def __init__(self, issuers: Sequence[str], key_files: Sequence[str], audiences: Sequence[str], lister: Lister, looks_up: bool = True) -> None:
         self._issuers, self._audiences, self._lister = tuple(issuers), tuple(audiences), lister
         self._keys = {key_id(key): key for key in _load_keys(key_files)}
         self._verified: dict[str, dict[str, Any]] = {}
-        self.legacy = LegacyTokens(lister)
+        self.legacy = LegacyTokens(lister, looks_up)
 
     def jwks(self) -> dict[str, Any]:
         """The body of `/openid/v1/jwks` (RFC 7517)."""

@@ -89,6 +89,7 @@ async def test_a_token_of_a_secret_lives_as_long_as_the_secret_holds_it(tmp_path
     await refused_with("Token does not match server's copy")
     objects.objects.pop()
     await refused_with("Token has been invalidated")
+    assert await ServiceAccountToken([ISSUER], [public], [ISSUER], objects, looks_up=False).authenticate(bearer(token)) == user
 
 
 async def test_a_certificate_serves_as_the_public_key(tmp_path: Path) -> None:
@@ -154,3 +155,17 @@ async def test_a_token_review_names_only_the_audiences_of_the_token(tmp_path: Pa
     # A token without audiences is the API server's own.
     assert (await review("secret"))["audiences"] == [ISSUER]
     assert "authenticated" not in await review("secret", "vault")
+
+
+def test_only_the_projected_token_of_a_pod_is_extended_and_only_where_that_is_asked_for(tmp_path: Path) -> None:
+    private, _ = key_files(tmp_path)
+
+    def life_s(extended: list[str], audience: str, asked_s: int) -> int:
+        bound = {"pod": {"name": "web-0", "uid": "u2"}}
+        token, told = TokenIssuer(ISSUER, private, extended).issue("default", thing("ServiceAccount", "web", "u1"), [audience], asked_s, bound)
+        claims = jwt.decode(token, options={"verify_signature": False})
+        assert told == claims["iat"] + asked_s
+        return int(claims["exp"] - claims["iat"])
+
+    assert life_s([ISSUER], ISSUER, 3607) == 365 * 24 * 3600
+    assert (life_s([], ISSUER, 3607), life_s([ISSUER], "vault", 3607), life_s([ISSUER], ISSUER, 3600)) == (3607, 3607, 3600)

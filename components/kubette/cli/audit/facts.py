@@ -1,0 +1,63 @@
+"""Pure: what an audit knows of a cluster; `gather` collects it, tests write it down."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+Object = dict[str, Any]
+ETCD, API_SERVER, CONTROLLER_MANAGER, SCHEDULER = "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"
+KUBELET, PROXY = "kubelet", "kube-proxy"
+COMPONENTS = (ETCD, API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELET, PROXY)
+MANIFESTS = "/etc/kubernetes/manifests"
+
+
+@dataclass(frozen=True, slots=True)
+class File:
+    """A file or folder as its machine sees it. `owner` and `group` are names, or numbers where the machine has no name."""
+
+    path: str
+    mode: int
+    owner: str = "root"
+    group: str = "root"
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """A component as it runs."""
+
+    component: str
+    settings: Mapping[str, str] = field(default_factory=dict)  # by the name of the flag, wherever each was said
+    flags: frozenset[str] = frozenset()  # those of them that stand on its command line
+    user: str = "root"
+    started_by: tuple[str, ...] = ()  # its manifest, or its unit and the drop-ins; nothing for the pod of a DaemonSet
+    config_file: str = ""
+
+    @property
+    def is_static_pod(self) -> bool:
+        return any(path.startswith(MANIFESTS) for path in self.started_by)
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """`files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT start|config|kubeconfig`, `kubelet authority`."""
+
+    name: str
+    processes: Mapping[str, Process] = field(default_factory=dict)
+    files: Mapping[str, tuple[File, ...]] = field(default_factory=dict)
+    authorities: Mapping[str, frozenset[str]] = field(default_factory=dict)  # component → fingerprints of those whose clients it trusts
+    admin_groups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # path of an administrator's kubeconfig → its groups
+    secrets_provider: str = ""  # the one that Secrets are written with
+
+
+@dataclass(frozen=True, slots=True)
+class Facts:
+    """`objects` are roles, bindings and service accounts, None when the API did not tell; `defaults` is the policy that Kubernetes itself makes."""
+
+    style: str = "kubeadm"
+    machines: tuple[Machine, ...] = ()
+    objects: tuple[Object, ...] | None = ()
+    defaults: tuple[Object, ...] = ()
+    unexamined: tuple[str, ...] = ()  # what should be there and could not be looked at, with the reason
+
+    def running(self, component: str) -> Iterator[tuple[Machine, Process]]:
+        return ((machine, machine.processes[component]) for machine in self.machines if component in machine.processes)
