@@ -51,6 +51,7 @@ from kubette.kube_apiserver.storage.leases import Leases
 from kubette.kube_apiserver.storage.store import Store
 from kubette.kube_apiserver.subresources import table as subresources
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.tasks import Scope, guard
 
 log = logs.logger(__name__)
@@ -84,7 +85,7 @@ class App:
         process_metrics.register_component(registry)
         self.at_rest = self._at_rest(registry) if options.encryption_provider_config else None
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
-        leases = Leases(self.client, self.clock)
+        leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(leases.forget)
         _, minor = version.major_minor()
         schemas = Schemas.load(f"v1.{minor}")

@@ -18,6 +18,7 @@ from kubette.kube_apiserver.auth.legacy_tokens import LegacyTokens, is_legacy
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
+_LEEWAY_S = 60  # go-jose's: the clocks of two API servers differ
 MIN_EXPIRATION_S = 600
 MAX_EXPIRATION_S = 1 << 32
 _PROJECTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600  # what the volume of every pod asks for, and what it may be given instead
@@ -135,6 +136,8 @@ class ServiceAccountToken:
             return await self.legacy.account(token, claims)
         if claims["exp"] <= SYSTEM_CLOCK.wall():
             raise Unauthorized("service account token has expired")
+        if claims.get("nbf", 0) > SYSTEM_CLOCK.wall() + _LEEWAY_S:
+            raise Unauthorized("service account token is not valid yet")
         private = claims.get("kubernetes.io") or {}
         namespace, account = private.get("namespace", ""), private.get("serviceaccount") or {}
         await self._check_bound(namespace, private)
@@ -178,7 +181,7 @@ class ServiceAccountToken:
         for key in candidates:
             try:
                 # Audience and expiry are checked by the caller: their failure is a refusal, not "not one of ours".
-                options: Any = {"verify_aud": False, "verify_exp": False, "verify_iat": False, "require": ["iss", "sub"]}
+                options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False, "require": ["iss", "sub"]}
                 return dict(jwt.decode(token, key, algorithms=[_algorithm(key)], options=options))
             except jwt.InvalidSignatureError:
                 continue

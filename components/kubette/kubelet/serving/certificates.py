@@ -24,7 +24,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs, private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import files
+from kubette.stdx import cluster_time, files
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -132,7 +132,7 @@ class _Certificates:
             begin, end = _validity(self.current.read_bytes())
             deadline = begin + (end - begin) * (0.7 + 0.2 * rng.random())
             log.info("Certificate rotation is planned", expiration=int(end), rotation=int(deadline))
-            await asyncio.sleep(max(0.0, deadline - self._clock.wall()))
+            await cluster_time.sleep(max(0.0, deadline - self._clock.wall()))
             try:
                 self._store(await self._request(client))
                 renewed()
