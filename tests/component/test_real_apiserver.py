@@ -18,9 +18,9 @@ from harness import apiserver, judges
 from harness.apiserver import Server
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from kubette.api import default_roles
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import protobuf, protobuf_encoding
-from kubette.kube_apiserver.auth import default_roles
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kube-apiserver", "kubectl", "openssl")]
 

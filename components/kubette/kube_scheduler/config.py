@@ -5,7 +5,7 @@ from typing import Any
 
 from kubette.api import releases
 from kubette.client.elected import add_leader_election_flags, add_serving_flags
-from kubette.component_base import config_file, feature_gates, logs, version
+from kubette.component_base import config_file, feature_gates, logs, profiling, version
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.config_shape import ShapeError, decode
 from kubette.component_base.flags import FlagSet
@@ -42,6 +42,7 @@ def flag_set() -> FlagSet:
     flags.string("master", help="The address of the Kubernetes API server (overrides any value in kubeconfig)")
     flags.int("v", 0, "number for the log level verbosity", "v")
     add_serving_flags(flags, PORT)
+    profiling.add_flag(flags)
     add_leader_election_flags(flags, "kube-scheduler")
     return flags
 

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
+from kubette.api import default_roles
 from kubette.cli import kubeadm_config
 from kubette.cli.__main__ import main
 from kubette.cli.audit import benchmark, check, report, settings
 from kubette.cli.audit.check import Result, Status
 from kubette.cli.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, MANIFESTS, PROXY, SCHEDULER, Facts, File, Machine, Object, Process
-from kubette.kube_apiserver.auth import default_roles
 from kubette.kubeadm import kubelet_config, manifests
 from kubette.kubeadm.config import Cluster, Local
 

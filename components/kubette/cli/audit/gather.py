@@ -4,13 +4,13 @@ import asyncio
 import functools
 from pathlib import Path
 
+from kubette.api import default_roles
 from kubette.cli import kubeconfig as administrators
 from kubette.cli import on_machines
 from kubette.cli.audit import survey
 from kubette.cli.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER, Facts, Machine, Object
 from kubette.cli.errors import CommandError
 from kubette.client import kubeconfig, resources, rest
-from kubette.kube_apiserver.auth import default_roles
 from kubette.machines import client, layout, spec
 
 SURVEY_TIMEOUT_S = 60.0

@@ -6,9 +6,9 @@ Whether somebody needs a right is a person's judgement, so a warning. It is a fa
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
+from kubette.api import policy_rules
 from kubette.cli.audit.check import Look, Shortfall
 from kubette.cli.audit.facts import Facts, Object
-from kubette.kube_apiserver.auth import rbac_rules
 
 _EVERYBODY = ("Group system:authenticated", "Group system:unauthenticated", "Group system:serviceaccounts", "User system:anonymous")
 _NEEDED = "whether it is needed is yours to judge"
@@ -83,7 +83,7 @@ def right(verbs: str, group: str, resources: str, what: str) -> Look:
 
     def has(role: Object) -> bool:
         rules = [{key: value for key, value in rule.items() if key != "resourceNames"} for rule in role.get("rules") or ()]
-        return len(rbac_rules.uncovered(rules, wanted)) < len(wanted)
+        return len(policy_rules.uncovered(rules, wanted)) < len(wanted)
 
     def look(facts: Facts) -> Iterator[Shortfall]:
         yield from _widened(facts, has, f"may {what}")
@@ -115,10 +115,10 @@ def wildcards(facts: Facts) -> Iterator[Shortfall]:
     for name, role in _roles(facts.objects or ()).items():
         made = defaults.get(name)
         for rule in of(role):
-            if made is None or rbac_rules.uncovered(made["rules"], [rule]):
+            if made is None or policy_rules.uncovered(made["rules"], [rule]):
                 is_wrong = name in of_everybody or (made is not None and "aggregationRule" not in made)
                 remedy = f"name what is needed: kubectl edit {name}"
-                yield Shortfall(str(name), f"it has the rule {rbac_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED)
+                yield Shortfall(str(name), f"it has the rule {policy_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED)
 
 
 @_of_the_api

@@ -5,8 +5,9 @@ Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references i
 
 from typing import Any
 
+from kubette.api import default_roles
 from kubette.api.pod_references import references
-from kubette.kube_apiserver.auth import default_roles, rbac_rules
+from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, AuthzAttributes, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.lister import Lister
 

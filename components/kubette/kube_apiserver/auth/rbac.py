@@ -2,9 +2,9 @@
 
 from typing import Any
 
+from kubette.api.policy_rules import Rule
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, PRIVILEGED_GROUP, AuthzAttributes, Decision, UserInfo, Verdict
-from kubette.kube_apiserver.auth.rbac_rules import Rule
 from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]

@@ -1,11 +1,13 @@
-"""Pure: what a PolicyRule allows and covers (upstream: pkg/registry/rbac/validation)."""
+"""Pure: what a PolicyRule allows (upstream: pkg/registry/rbac/validation)."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
+from kubette.api.policy_rules import Rule, path_matches
+from kubette.api.policy_rules import describe as describe
+from kubette.api.policy_rules import uncovered as uncovered
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 
-Rule = dict[str, Any]
 SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"
 
 
@@ -15,7 +17,7 @@ def allows(rule: Rule, attrs: AuthzAttributes) -> bool:
     if attrs.verb not in verbs and "*" not in verbs:
         return False
     if not attrs.is_resource:
-        return any(_path_matches(pattern, attrs.path) for pattern in rule.get("nonResourceURLs") or ())
+        return any(path_matches(pattern, attrs.path) for pattern in rule.get("nonResourceURLs") or ())
     groups = rule.get("apiGroups") or ()
     if attrs.group not in groups and "*" not in groups:
         return False
@@ -31,10 +33,6 @@ def _resource_matches(resources: Sequence[str], resource: str, subresource: str)
     if not subresource:
         return resource in resources
     return f"{resource}/{subresource}" in resources or f"*/{subresource}" in resources
-
-
-def _path_matches(pattern: str, path: str) -> bool:
-    return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern[:-1]))
 
 
 def subject_matches(subject: dict[str, Any], user: UserInfo, binding_namespace: str) -> bool:
@@ -59,58 +57,3 @@ def describe_grant(binding: dict[str, Any], subject: dict[str, Any]) -> str:
     if subject["kind"] == "ServiceAccount":
         who = f"{who}/{subject.get('namespace') or namespace}"
     return f'{kind} "{name}" of {reference["kind"]} "{reference["name"]}" to {subject["kind"]} "{who}"'
-
-
-def broken_down(rules: Iterable[Rule]) -> Iterator[Rule]:
-    """Each rule as the single-valued rules that it means together."""
-    for rule in rules:
-        for verb in rule.get("verbs") or ():
-            for url in rule.get("nonResourceURLs") or ():
-                yield {"verbs": [verb], "nonResourceURLs": [url]}
-            for group in rule.get("apiGroups") or ():
-                for resource in rule.get("resources") or ():
-                    single: Rule = {"verbs": [verb], "apiGroups": [group], "resources": [resource]}
-                    names = rule.get("resourceNames") or ()
-                    if not names:
-                        yield single
-                    for name in names:
-                        yield {**single, "resourceNames": [name]}
-
-
-def uncovered(owned: Sequence[Rule], wanted: Iterable[Rule]) -> list[Rule]:
-    """The parts of `wanted` that `owned` does not grant: what makes a grant an escalation."""
-    return [single for single in broken_down(wanted) if not any(_covers(rule, single) for rule in owned)]
-
-
-def _covers(owner: Rule, single: Rule) -> bool:
-    verbs = owner.get("verbs") or ()
-    if "*" not in verbs and single["verbs"][0] not in verbs:
-        return False
-    if "nonResourceURLs" in single:
-        url = single["nonResourceURLs"][0]
-        return any(_path_matches(pattern, url) for pattern in owner.get("nonResourceURLs") or ())
-    groups = owner.get("apiGroups") or ()
-    if "*" not in groups and single["apiGroups"][0] not in groups:
-        return False
-    resources, resource = owner.get("resources") or (), single["resources"][0]
-    base, _, sub = resource.partition("/")
-    if not ("*" in resources or resource in resources or (sub and f"*/{sub}" in resources) or (not sub and base in resources)):
-        return False
-    names = owner.get("resourceNames")
-    return not names or bool(single.get("resourceNames") and single["resourceNames"][0] in names)
-
-
-def describe(rule: Rule) -> str:
-    """As upstream's message shows a rule: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
-    fields = (
-        ("APIGroups", "apiGroups"),
-        ("Resources", "resources"),
-        ("ResourceNames", "resourceNames"),
-        ("NonResourceURLs", "nonResourceURLs"),
-        ("Verbs", "verbs"),
-    )
-
-    def shown(values: Sequence[str]) -> str:
-        return "[" + " ".join(f'"{value}"' for value in values) + "]"
-
-    return "{" + ", ".join(f"{title}:{shown(rule[key])}" for title, key in fields if rule.get(key)) + "}"

@@ -7,11 +7,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from kubette.api.policy_rules import Rule
 from kubette.apimachinery import field_errors, go_structs, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac import Rbac
-from kubette.kube_apiserver.auth.rbac_rules import Rule
 
 Object = dict[str, Any]
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]

@@ -5,12 +5,11 @@ from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from kubette.api import kinds
+from kubette.api import default_roles, kinds
 from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.etcd_client import Client, EtcdError
-from kubette.kube_apiserver.auth import default_roles
 from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, objects
 from kubette.kube_apiserver.bootstrap.kubernetes_service import KubernetesService
 from kubette.kube_apiserver.bootstrap.loopback import Loopback

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from kubette.api import default_roles, policy_rules
 from kubette.kube_apiserver.admission.grants import EscalationCheck
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
-from kubette.kube_apiserver.auth import default_roles, rbac_rules
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.auth.node import NodeAuthorizer
 from kubette.kube_apiserver.auth.rbac import Rbac
@@ -85,8 +85,8 @@ def test_reconciliation_adds_what_is_missing_and_keeps_what_was_added() -> None:
 def test_a_rule_covers_what_it_names_and_no_more() -> None:
     owned = [{"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}]
     wanted = [{"verbs": ["get", "delete"], "apiGroups": [""], "resources": ["pods"]}]
-    missing = rbac_rules.uncovered(owned, wanted)
-    assert [rbac_rules.describe(rule) for rule in missing] == ['{APIGroups:[""], Resources:["pods"], Verbs:["delete"]}']
+    missing = policy_rules.uncovered(owned, wanted)
+    assert [policy_rules.describe(rule) for rule in missing] == ['{APIGroups:[""], Resources:["pods"], Verbs:["delete"]}']
 
 
 async def test_nobody_grants_more_than_he_has() -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from importlib import resources
 from typing import Any
 
-from kubette.kube_apiserver.auth import rbac_rules
+from kubette.api import policy_rules
 
 _GROUP = "rbac.authorization.k8s.io"
 AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
@@ -25,7 +25,7 @@ Object = dict[str, Any]
 
 def load() -> list[Object]:
     """Every default object, roles before the bindings that name them."""
-    text = resources.files("kubette.kube_apiserver.auth").joinpath("default_roles.txt").read_text()
+    text = resources.files("kubette.api").joinpath("default_roles.txt").read_text()
     return list(parse(text))
 
 
@@ -129,7 +129,7 @@ def reconciled(wanted: Object, current: Object | None) -> Object | None:
             return None
         return changed | {"aggregationRule": wanted["aggregationRule"]}
     have = current.get("rules") or []
-    missing = [rule for rule in wanted["rules"] if rule not in have and rbac_rules.uncovered(have, [rule])]
+    missing = [rule for rule in wanted["rules"] if rule not in have and policy_rules.uncovered(have, [rule])]
     labels = current["metadata"].get("labels") or {}
     missing_labels = {k: v for k, v in wanted["metadata"]["labels"].items() if k not in labels}
     if not missing and not missing_labels:
