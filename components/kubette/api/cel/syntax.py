@@ -10,7 +10,7 @@ import struct
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
-from functools import cache, lru_cache
+from functools import cache
 from typing import Any
 
 from cel_expr_python import cel
@@ -108,11 +108,15 @@ class CompileError(Exception):
     """What is wrong with an expression, each issue with its line and a mark under the place."""
 
     def __init__(self, text: str, issues: Iterable[tuple[int, str]]) -> None:
-        found = sorted(issues, key=lambda issue: issue[0])
+        self.issues = found = sorted(issues, key=lambda issue: issue[0])
         shown = [_pointing(text, at, message) for at, message in found[:_ISSUES_SHOWN_MAX]]
         if len(found) > len(shown):
             shown.append(f"{len(found) - len(shown)} more errors were truncated")
         super().__init__("\n".join(shown))
+
+
+class TooDeep(Exception):
+    """For the library, which stops at 32 levels and cannot be told otherwise: `deep_syntax` goes on."""
 
 
 def _pointing(text: str, at: int, message: str) -> str:
@@ -145,14 +149,15 @@ def _parser() -> cel.Env:
     return cel.NewEnv(config=without_macros, extensions=[ext_optional.ExtOptional()], options=cel.Options(enable_pratt_parser=False))
 
 
-@lru_cache(maxsize=2048)
 def parse(text: str) -> Node:
-    """Macros are still calls, but for optMap and optFlatMap. Raises CompileError."""
+    """Macros are still calls, but for optMap and optFlatMap. Raises CompileError or TooDeep."""
     if len(text) > _CODE_POINTS_MAX:
         raise CompileError(text, [(NOWHERE, f"expression code point size exceeds limit: size: {len(text)}, limit {_CODE_POINTS_MAX}")])
     try:
         packed = _parser().compile(text, disable_check=True).serialize()
     except RuntimeError as error:
+        if re.search(r"^[A-Z_]+: (Expression recursion limit exceeded|ERROR: \S+ Exceeded max recursion depth)", str(error)):
+            raise TooDeep from None
         raise CompileError(text, _issues_of(text, str(error))) from None
     parsed = _Message(packed).message(2)
     offsets = {entry.number(1): entry.number(2) for entry in parsed.message(3).messages(4)}
@@ -161,8 +166,6 @@ def parse(text: str) -> Node:
 
 def _issues_of(text: str, said: str) -> list[tuple[int, str]]:
     said = re.sub(r"^[A-Z_]+: | \[[A-Z_]+\]$", "", said)
-    if limit := re.search(r"(?:recursion limit exceeded\. limit:|Exceeded max recursion depth of) (\d+)", said):
-        return [(NOWHERE, f"expression recursion limit exceeded: {limit[1]}")]
     starts = [0, *(line_break.end() for line_break in re.finditer("\n", text))]
     found = re.findall(r"^ERROR: <input>:(\d+):(\d+): (.*?)(?=\n \| |\nERROR: |\Z)", said, re.MULTILINE | re.DOTALL)
     issues = [(starts[int(line) - 1] + int(column) - 1, message) for line, column, message in found if int(line) <= len(starts)]
