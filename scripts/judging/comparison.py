@@ -110,5 +110,9 @@ async def compare_kind(servers: Sequence[Server], tally: Tally, specimen: Specim
             tally.add(way, f"{kind.kind} {change['path']} = {json.dumps(change['value'])}", *answers)
         if way == "create":
             await asyncio.gather(*map(specimen.store, servers))
+    for _ in range(changes if kind.has_status() else 0):
+        said = {"status": odd_objects.odd(rng, {}, schema.properties["status"])[0]}
+        answers = await asyncio.gather(*(specimen.ask(server, "status", said) for server in servers))
+        tally.add("status", f"{kind.kind} {json.dumps(said)}", *answers)
     tally.add("table", kind.kind, *await asyncio.gather(*(specimen.ask(server, "table", {}) for server in servers)))
     await asyncio.gather(*map(specimen.remove, servers))

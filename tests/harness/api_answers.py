@@ -57,11 +57,13 @@ class Specimen:
         await server("DELETE", self.path)
 
     async def ask(self, server: Server, way: str, sent: Object) -> Answer:
-        """Changes nothing. A way that is none of `WAYS`, nor `table`, is a subresource."""
+        """Only `given` changes something: the status. A way that is none of `WAYS`, nor that or `table`, is a subresource."""
         query = {"dryRun": "All", "fieldManager": "judge"}
         if way == "table":
             answer = await server("GET", self.path, Accept="application/json;as=Table;v=v1;g=meta.k8s.io")
             return Answer(answer.status, _printed(answer.body), answer.headers)
+        if way == "given":
+            return await server("PATCH", f"{self.path}/status", sent, content_type=f"application/{_PATCHES['merge']}")
         if way == "create":
             return await server("POST", self.collection, sent, query=query)
         path = self.path if way in _PATCHES else f"{self.path}/{way}"
@@ -121,6 +123,7 @@ async def answered(server: Server, specimen: Specimen, lines: list[str]) -> list
             said = body.get("message") or body["columns"]
         else:
             said = json.dumps(beyond(body, steady(patch.merge_patch(stored or specimen.obj, change))), ensure_ascii=False)
+        stored = answer.body if way == "given" else stored
         out += [question, *(f"  {line}" for line in f"{answer.status} {said}".splitlines()), *(f"  Warning: {one}" for one in answer.warnings)]
     await specimen.remove(server)
     return out

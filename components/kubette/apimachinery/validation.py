@@ -151,6 +151,8 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) 
         if value is None:
             dropped.append(name)
             continue
+        if type(value) is str and value and field.type == "string" and not field.format:
+            continue  # most fields: it saves the path and a call
         where = f"{path}.{name}" if path else name
         value = obj[name] = _value(value, field, schema, where, unknown)
         if not value and _is_omitted(name, value, field, schema):

@@ -87,6 +87,7 @@ class Call:
     form: Form = PLAIN
     warnings: list[str] = field(default_factory=list)
     trail: Trail = UNRECORDED
+    spelling: str = ""  # of the field that is kept verbatim (`verbs/verbatim.py`)
 
     def context(self) -> Context:
         """What strategies may know of the request."""

@@ -57,6 +57,8 @@ class Strategy:
     selectable: tuple[str, ...] = ()
     # Fields that exist only where their feature is on.
     gated: gated_fields.Gated = {}
+    # A field that cannot change and is kept as the client has written it, blanks and all.
+    verbatim = ""
     # What `kubectl get` prints; `cells` fills them.
     printer_columns: tuple[Column, ...] = (Column("Name"), Column("Created At", "date"))
 
@@ -120,12 +122,15 @@ class Strategy:
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         """A changed object; `subresource` is what was written (`status`, `scale`, …)."""
-        errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)
-        errors += object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else []
+        errors = self.validate_metadata_update(obj, old)
         if subresource == "status":
             return errors + self.validate_status(obj, old)
         errors += object_meta.generated_name(obj, self.name_check) if self.rechecks_name else []
         return errors + self.validate_change(obj, old)
+
+    def validate_metadata_update(self, obj: Object, old: Object) -> list[FieldError]:
+        errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)
+        return errors + (object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else [])
 
     def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
         """An update of the spec. A few kinds ask the two in the other order, or the second alone."""

@@ -9,6 +9,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.custom_schemas import type_meta
 from kubette.kube_apiserver.filters import bodies
+from kubette.kube_apiserver.verbs import verbatim
 
 Object = dict[str, Any]
 
@@ -35,6 +36,8 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
         type_meta.check_sent(obj, call.resource.kind)
     check_kind(call, obj, api_version, kind)
     conform(call, obj, schema, field_validation, decoded.duplicates)
+    if call.resource.strategy.verbatim and media_type == codec.JSON:
+        call.spelling = verbatim.with_blanks(raw, call.resource.strategy.verbatim)
     call.trail.sent(obj)
     return obj
 

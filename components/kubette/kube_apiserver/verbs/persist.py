@@ -11,6 +11,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Remove, Store, Update
+from kubette.kube_apiserver.verbs import verbatim
 
 Object = dict[str, Any]
 
@@ -43,6 +44,8 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
     if call.resource.codec is not None:
         _check_defined(call, name)
         obj = await call.resource.codec.to_storage(obj)
+    if call.resource.strategy.verbatim:
+        obj = await verbatim.for_storage(call, obj, is_new=True)
     if not dry_run:
         work = store.create(namespace, name, obj, ttl_of(call))
         return await call.resource.read_one(await _measured(call, work))
@@ -57,6 +60,8 @@ async def update(call: Call, change: Update, dry_run: bool, create: bool = False
     assert store is not None
     if call.resource.codec is not None:
         change = _converting(call, call.resource.codec, change)
+    if call.resource.strategy.verbatim:
+        change = _spelling(call, change)
     if not dry_run:
         work = store.update(info.namespace, info.name, change, ttl_of(call), create)
         return await call.resource.read_one(await _measured(call, work))
@@ -73,6 +78,14 @@ def _check_defined(call: Call, name: str) -> None:
     current = call.core.resources.by_group(kind.group, kind.resource)
     if current is None or current.kind.is_terminating:
         raise status.forbidden(kind.group_resource, name, "create not allowed while custom resource definition is terminating")
+
+
+def _spelling(call: Call, change: Update) -> Update:
+    async def spelt(old: Object) -> Object | Remove:
+        new = await change(old)
+        return new if isinstance(new, Remove) else await verbatim.for_storage(call, new, is_new=not old)
+
+    return spelt
 
 
 def _converting(call: Call, codec: Codec, change: Update) -> Update:

@@ -15,7 +15,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks, other_versions
+from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks, other_versions, verbatim
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
 Object = dict[str, Any]
@@ -234,7 +234,8 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
             _track_update(call, obj, mutated, old, options.manager, subresource)
             if call.resource.codec is not None:
                 await other_versions.track_update(call, old, mutated)
-        _validate_update(call, mutated, old, subresource)
+        respelt = await verbatim.errors(call, mutated, old) if call.resource.strategy.verbatim else []
+        _validate_update(call, mutated, old, subresource, respelt)
         if not is_admitted:
             await call.core.chain.validate(attrs)
     return Remove(mutated) if is_finished(call, mutated, old) else mutated
@@ -249,10 +250,10 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
     restore(mutated["metadata"], said["metadata"], "managedFields")
 
 
-def _validate_update(call: Call, obj: Object, old: Object, subresource: str) -> None:
+def _validate_update(call: Call, obj: Object, old: Object, subresource: str, known: list[FieldError]) -> None:
     resource = call.resource
     strategy = resource.strategy
-    errors = strategy.validate_update(obj, old, subresource) + ([] if subresource == "status" else _policy_errors(call, obj))
+    errors = strategy.validate_update(obj, old, subresource) + ([] if subresource == "status" else _policy_errors(call, obj)) + known
     if errors:
         raise status.invalid(resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor))
     for text in strategy.warnings(obj, old):

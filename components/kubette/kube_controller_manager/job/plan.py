@@ -128,13 +128,8 @@ def plan_job(job: Object, owned: Sequence[Object], trusted: bool, now: float) ->
     plan = Plan()
     counts = count_pods(job, owned, now)
     plan.release = counts.release[:PODS_PER_SYNC_MAX]
-    if meta.is_being_deleted(job):
+    if meta.is_being_deleted(job) or is_finished(job):
         plan.release = [p for p in owned if has_finalizer(p)]
-        return plan
-    if is_finished(job):
-        plan.release = [p for p in owned if has_finalizer(p)]
-        new = _status(job, counts, counts.active, objects.copy(status(job).get("conditions") or []))
-        plan.status = new if not _same(job, new) else None
         return plan
     conditions = list(status(job).get("conditions") or [])
     suspended = bool(spec(job).get("suspend"))
@@ -158,9 +153,11 @@ def plan_job(job: Object, owned: Sequence[Object], trusted: bool, now: float) ->
         if trusted:
             active = _manage(plan, job, owned, counts, suspended, now)
     new = _status(job, counts, active if verdict is None else counts.active, conditions)
-    _timestamps(new, suspended, now)
-    new["active"] = len([p for p in counts.active if p not in plan.delete and p not in plan.discard]) + len(plan.create)
-    new["ready"] = sum(1 for p in counts.active if pods.is_ready(p))
+    _timestamps(new, suspended and verdict is None, now)
+    # The API server refuses more ready pods than active ones.
+    staying = [p for p in counts.active if p not in plan.delete and p not in plan.discard]
+    new["active"] = len(staying) + len(plan.create)
+    new["ready"] = sum(1 for p in staying if pods.is_ready(p))
     new["terminating"] = _terminating(owned)
     if not _same(job, new):
         plan.status = new
@@ -372,7 +369,7 @@ def _timestamps(new: Object, suspended: bool, now: float) -> None:
         new["startTime"] = timestamps.format_time(now)
     complete = objects.find_condition(new.get("conditions") or [], "Complete")
     if complete is not None and complete["status"] == "True" and "completionTime" not in new:
-        new["completionTime"] = timestamps.format_time(now)
+        new["completionTime"] = max(timestamps.format_time(now), new["startTime"])  # another's clock may have been ahead
 
 
 def _same(job: Object, new: Object) -> bool:

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from harness.strategies import complaints, created
-from kubette.kube_apiserver.kinds.batch import cron_schedule, job
+from kubette.kube_apiserver.kinds.batch import cron_schedule, indexes
 
 JOB = {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "busybox"}]}}}
 INDEXED = {"completionMode": "Indexed", "completions": 5}
@@ -59,9 +59,9 @@ def test_a_policy_that_makes_no_sense_is_named(spec: dict[str, Any], complaint: 
 
 
 def test_indexes_are_counted() -> None:
-    assert job.count_indexes("0,2-4,9", 10) == 5
+    assert indexes.count("0,2-4,9", 10) == 5
     with pytest.raises(ValueError, match="too large index"):
-        job.count_indexes("0-10", 10)
+        indexes.count("0-10", 10)
 
 
 @pytest.mark.parametrize("schedule", ["*/5 * * * *", "0 0 * * sun", "30 4 1,15 jan-mar ?", "@hourly", "@every 1h30m", "5/10 * * * *"])

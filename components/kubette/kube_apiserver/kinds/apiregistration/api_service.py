@@ -6,9 +6,12 @@ from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiregistration import conditions
+from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
+
+_STATUS = rules.struct(conditions=rules.each(rules.struct(status=rules.word("True", "False", "Unknown"))))
 
 
 class APIServiceStrategy(Strategy):
@@ -58,6 +61,9 @@ class APIServiceStrategy(Strategy):
             text = "may not be true if caBundle is present"
             errors.append(field_errors.invalid("spec.insecureSkipTLSVerify", True, text))
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return _STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         service = cells.spec(obj).get("service")

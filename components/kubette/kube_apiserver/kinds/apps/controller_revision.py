@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 
 class ControllerRevisionStrategy(Strategy):
+    verbatim = "data"
     printer_columns = cells.columns("Name", "Controller", "Revision", "Age")
 
     def validate_spec(self, obj: Object) -> list[FieldError]:

@@ -6,7 +6,7 @@ from kubette.apimachinery import field_errors, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object
 
@@ -18,6 +18,10 @@ _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 class DaemonSetStrategy(workload.WorkloadStrategy):
     initial_status = {"currentNumberScheduled": 0, "numberMisscheduled": 0, "desiredNumberScheduled": 0, "numberReady": 0}
+    status_rule = rules.all_of(
+        rules.counts("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady", "observedGeneration"),
+        rules.counts("updatedNumberScheduled", "numberAvailable", "numberUnavailable", "collisionCount"),
+    )
     printer_columns = cells.columns(
         "Name", "Desired#", "Current#", "Ready#", "Up-to-date#", "Available#", "Node Selector", "Age", "Containers*", "Images*", "Selector*"
     )

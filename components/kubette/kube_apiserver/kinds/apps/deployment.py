@@ -5,7 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Object
 
@@ -14,6 +14,13 @@ Errors = list[FieldError]
 
 class DeploymentStrategy(workload.WorkloadStrategy):
     initial_status = {}
+    gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
+    status_rule = rules.all_of(
+        rules.counts("observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"),
+        rules.counts("terminatingReplicas", "collisionCount"),
+        rules.not_above("replicas", "updatedReplicas", "readyReplicas", "availableReplicas"),
+        rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
+    )
     printer_columns = cells.columns("Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*")
 
     def default(self, obj: Object) -> None:

@@ -4,7 +4,7 @@ from typing import Any
 
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Object
 
@@ -14,6 +14,12 @@ Errors = list[FieldError]
 class ReplicaSetStrategy(workload.WorkloadStrategy):
     initial_status = {"replicas": 0}
     selectable = ("status.replicas",)
+    gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
+    status_rule = rules.all_of(
+        rules.counts("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration", "terminatingReplicas"),
+        rules.not_above("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"),
+        rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
+    )
     printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
 
     def default(self, obj: Object) -> None:

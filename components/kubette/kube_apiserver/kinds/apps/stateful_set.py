@@ -6,7 +6,7 @@ from kubette.apimachinery import field_errors, go_structs, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object
 
@@ -31,6 +31,11 @@ _IMMUTABLE_TEXT = (
 class StatefulSetStrategy(workload.WorkloadStrategy):
     name_check = staticmethod(names.dns1123_label)  # it begins the host names of the pods
     initial_status = {"replicas": 0, "availableReplicas": 0}
+    status_rule = rules.all_of(
+        rules.counts("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas", "observedGeneration", "collisionCount"),
+        rules.not_above("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"),
+        rules.not_above("readyReplicas", "availableReplicas"),
+    )
     printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
 
     def default(self, obj: Object) -> None:
@@ -63,6 +68,10 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
         if not subresource and "maxUnavailable" not in _rolling_update(old):
             _prepare_max_unavailable(obj, context)
         super().prepare_for_update(obj, old, subresource, context)
+
+    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+        super().prepare_for_status_update(obj, old)
+        obj.setdefault("status", {}).setdefault("availableReplicas", 0)
 
     def validate(self, obj: Object) -> Errors:
         # What cannot change later is looked at once.

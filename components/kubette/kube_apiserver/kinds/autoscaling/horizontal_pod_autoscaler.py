@@ -7,6 +7,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.shared.rules import counts
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -81,6 +82,9 @@ class HorizontalPodAutoscalerStrategy(Strategy):
             if (spec.get("behavior") or {}).get(name) is not None:
                 errors += _rules(spec["behavior"][name], f"spec.behavior.{name}")
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return counts("currentReplicas", "desiredReplicas")(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

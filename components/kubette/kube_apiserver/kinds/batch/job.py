@@ -1,12 +1,12 @@
 """Pure: jobs, and what a cron job says of them."""
 
-import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta, timestamps
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child, key
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.batch import job_status
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
@@ -127,6 +127,9 @@ class JobStrategy(Strategy):
         for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
             errors += immutable(new_spec.get(name), old_spec.get(name), f"spec.{name}")
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        return job_status.validate(obj, old, self.minor)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         return super().selectable_fields(obj) | {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)}
@@ -367,7 +370,7 @@ def _success_rule(rule: Object, completions: int, path: str) -> Errors:
         if len(indexes) > _SUCCEEDED_INDEXES_LENGTH_MAX:
             errors.append(field_errors.too_long(where, _SUCCEEDED_INDEXES_LENGTH_MAX))
         try:
-            total = count_indexes(indexes, completions)
+            total = indexes.count(indexes, completions)
         except ValueError as error:
             errors.append(field_errors.invalid(where, indexes, f"error parsing succeededIndexes: {error}"))
     if count is not None:
@@ -380,35 +383,6 @@ def _success_rule(rule: Object, completions: int, path: str) -> Errors:
             text = f"must be less than or equal to {total} (the number of indexes in the specified succeededIndexes field)"
             errors.append(field_errors.invalid(where, count, text))
     return errors
-
-
-def count_indexes(text: str, completions: int) -> int:
-    """How many indexes `1,3-5` names. Raises ValueError in upstream's words."""
-    if not text:
-        return 0
-    total, last = 0, -1
-    for interval in text.split(","):
-        ends = interval.split("-")
-        if len(ends) > 2:
-            raise ValueError(
-                f"the fragment \"{interval}\" violates the requirement that an index interval can have at most two parts separated by '-'"
-            )
-        numbers = [_index(end, completions) for end in ends]
-        if numbers[0] > numbers[-1]:
-            raise ValueError(f"non-increasing order, previous: {numbers[0]}, current: {numbers[-1]}")
-        if numbers[0] <= last:
-            raise ValueError(f"non-increasing order, previous: {last}, current: {numbers[0]}")
-        last = numbers[-1]
-        total += last - numbers[0] + 1
-    return total
-
-
-def _index(text: str, completions: int) -> int:
-    if not re.fullmatch("[-+]?[0-9]+", text):
-        raise ValueError(f'cannot convert string to integer for index: "{text}"')
-    if int(text) >= completions:
-        raise ValueError(f'too large index: "{text}"')
-    return int(text)
 
 
 def _job_status(obj: Object) -> str:

@@ -8,6 +8,7 @@ from kubette.apimachinery import field_errors, names, timestamps
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
@@ -86,7 +87,15 @@ class CertificateSigningRequestStrategy(Strategy):
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> Errors:
         errors = super().validate_update(obj, old, subresource)
-        return errors + _conditions((obj.get("status") or {}).get("conditions") or [])
+        status, before = cells.status(obj), cells.status(old)
+        errors += _conditions(status.get("conditions") or [], child("status", "conditions"))
+        certificate, where = status.get("certificate", ""), child("status", "certificate")
+        if certificate != before.get("certificate", ""):
+            errors += [field_errors.invalid(where, "<certificate data>", text) for text in _certificate_problems(certificate)]
+        errors += _decisions_stay(status.get("conditions") or [], before.get("conditions") or [], child("status", "conditions"))
+        if before.get("certificate") and certificate != before["certificate"]:
+            errors.append(field_errors.forbidden(where, "updates may not modify existing certificate content"))
+        return errors
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = obj.get("spec") or {}
@@ -151,20 +160,43 @@ def signer_name(signer: str, path: str) -> Errors:
     return errors
 
 
-def _conditions(conditions: list[Object]) -> Errors:
+def _certificate_problems(certificate: str) -> list[str]:
+    blocks = list(PEM.finditer(base64.b64decode(certificate)))
+    if not blocks:
+        return ["must contain at least one CERTIFICATE PEM block"] if certificate else []
+    from cryptography import x509
+
+    for block in blocks:
+        if block[1] != b"CERTIFICATE":
+            return [f'only CERTIFICATE PEM blocks are allowed, found "{block[1].decode(errors="replace")}"']
+        try:
+            x509.load_pem_x509_certificate(block[0] + b"\n")
+        except (ValueError, x509.InvalidVersion):
+            return ["x509: malformed certificate"]
+    return []
+
+
+def _decisions_stay(conditions: list[Object], before: list[Object], path: str) -> Errors:
+    gone = {one.get("type") for one in before} - {one.get("type") for one in conditions}
+    return [
+        field_errors.forbidden(path, f'updates may not remove a condition of type "{kind}"')
+        for kind in ("Approved", "Denied", "Failed")
+        if kind in gone
+    ]
+
+
+def _conditions(conditions: list[Object], path: str) -> Errors:
     errors: Errors = []
     types = [one.get("type") for one in conditions]
     for index, condition in enumerate(conditions):
-        where = child("status.conditions", index)
+        where = child(path, index)
         kind = condition.get("type")
         if not kind:
             errors.append(field_errors.required(child(where, "type")))
         if kind in types[:index]:
             errors.append(field_errors.duplicate(child(where, "type"), kind))
-        if condition.get("status") not in ("True", "False", "Unknown"):
-            errors.append(field_errors.required(child(where, "status")))
-        elif kind in ("Approved", "Denied", "Failed") and condition["status"] != "True":
-            errors.append(field_errors.not_supported(child(where, "status"), condition["status"], ["True"]))
+        allowed = ("True",) if kind in ("Approved", "Denied", "Failed") else ("False", "True", "Unknown")
+        errors += field_checks.one_of(condition.get("status"), child(where, "status"), allowed)
         if kind in ("Approved", "Denied") and {"Approved", "Denied"} <= set(types[: index + 1]):
             text = "Approved and Denied conditions are mutually exclusive"
             errors.append(field_errors.invalid(child(where, "type"), kind, text))

@@ -7,7 +7,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -27,6 +27,22 @@ _NODE_INFO = (
 )
 
 
+def _amounts(amounts: Object | None, path: str) -> Errors:
+    return [error for name, amount in (amounts or {}).items() for error in field_checks.resource_amount(name, amount, child(path, name))]
+
+
+def _addresses(found: list[Object] | None, path: str) -> Errors:
+    errors, seen = [], set()
+    for index, one in enumerate(found or ()):
+        if (identity := (one.get("type"), one.get("address"))) in seen:
+            errors.append(field_errors.duplicate(child(path, index), one))
+        seen.add(identity)
+    return errors
+
+
+_RESOURCES = rules.struct(capacity=_amounts, allocatable=_amounts)
+
+
 class NodeStrategy(Strategy):
     """Nodes: kubelets create them with a status, so that is kept."""
 
@@ -41,6 +57,7 @@ class NodeStrategy(Strategy):
             status["allocatable"] = dict(status["capacity"])
         for name in ("capacity", "allocatable"):
             pod_defaults.round_up((status or {}).get(name))
+        (status or {}).pop("config", None)
         spec = obj.setdefault("spec", {})
         spec.pop("configSource", None)  # no kubelet takes its configuration from the API any more
         if spec.get("podCIDR") and spec["podCIDR"] not in spec.get("podCIDRs", [])[:1]:  # the older field wins
@@ -84,7 +101,7 @@ class NodeStrategy(Strategy):
                 errors.append(
                     field_errors.invalid(child("spec.podCIDRs", index), cidr, "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")
                 )
-        return errors
+        return errors + _RESOURCES(obj.get("status"), "status")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         new, former = obj.get("spec") or {}, old.get("spec") or {}
@@ -96,6 +113,9 @@ class NodeStrategy(Strategy):
         if former.get("providerID") and new.get("providerID") != former["providerID"]:
             errors.append(field_errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        return (_RESOURCES(obj.get("status"), "status")) + rules.struct(addresses=_addresses)(obj.get("status"), "status")
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         return super().selectable_fields(obj) | {"spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"}

@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, go_structs, names, object_meta, q
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
 
 Errors = list[FieldError]
@@ -95,6 +96,38 @@ def _capacity(claim: Object) -> str:
     return str(((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0")
 
 
+def _capacities(amounts: Object | None, path: str) -> Errors:
+    numbers = {name: quantity.parse(amount).nanos // 10**9 for name, amount in (amounts or {}).items()}
+    return [field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity") for name, one in numbers.items() if one < 0]
+
+
+def _of_resources(of_value: rules.Rule) -> rules.Rule:
+    """Of a map by the resources of a claim: storage, or somebody's own."""
+
+    def check(found: Object | None, path: str) -> Errors:
+        errors: Errors = []
+        for name, value in (found or {}).items():
+            wrong = rules.QUALIFIED_NAME(name, path)
+            if not wrong and name != "storage" and ("/" not in name or "kubernetes.io/" in name):
+                wrong.append(field_errors.not_supported(path, name, ["storage"]))
+            errors += wrong + of_value({name: value}, path)
+        return errors
+
+    return check
+
+
+_RESIZE_STATES = ("ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress", "NodeResizeInfeasible", "NodeResizePending")
+_STATUS = rules.struct(
+    capacity=_capacities,
+    allocatedResourceStatuses=_of_resources(
+        lambda found, path: [
+            error for name, state in found.items() if state not in _RESIZE_STATES for error in rules.word(*_RESIZE_STATES)(name, path)
+        ]
+    ),
+    allocatedResources=_of_resources(_capacities),
+)
+
+
 class PersistentVolumeClaimStrategy(Strategy):
     initial_status = {"phase": "Pending"}
     printer_columns = cells.columns(
@@ -138,6 +171,9 @@ class PersistentVolumeClaimStrategy(Strategy):
             # A growth that failed may be taken back, as far as the volume has not grown.
             errors.append(field_errors.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity"))
         return errors + immutable((obj.get("spec") or {}).get("volumeMode"), (old.get("spec") or {}).get("volumeMode"), "volumeMode")
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return _STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

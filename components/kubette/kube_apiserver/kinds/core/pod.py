@@ -8,7 +8,7 @@ from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import pod_resize, pod_status_text
+from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import app_armor, container_validation, feature_fields, pod_defaults, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
@@ -39,6 +39,7 @@ class PodStrategy(Strategy):
         "status.podIPs",
         "status.nominatedNodeName",
     )
+    gated = {"DRAExtendedResource": ("status.extendedResourceClaimStatus",)}
     printer_columns = cells.columns("Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*")
 
     def default(self, obj: Object) -> None:
@@ -98,9 +99,10 @@ class PodStrategy(Strategy):
 
     def prepare_for_status_update(self, obj: Object, old: Object) -> None:
         super().prepare_for_status_update(obj, old)
+        pod_status.default(obj.get("status") or {})
         quality = (old.get("status") or {}).get("qosClass")
         if quality:
-            obj.setdefault("status", {})["qosClass"] = quality
+            obj.setdefault("status", {}).setdefault("qosClass", quality)
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}
@@ -112,7 +114,7 @@ class PodStrategy(Strategy):
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         if subresource in ("ephemeralcontainers", "resize", "binding"):
-            errors = super().validate_update(obj, old, "status")
+            errors = self.validate_metadata_update(obj, old)
             if subresource == "resize":
                 return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor)
             return errors + (container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else [])
@@ -152,9 +154,7 @@ class PodStrategy(Strategy):
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        new_name = (obj.get("spec") or {}).get("nodeName")
-        old_name = (old.get("spec") or {}).get("nodeName")
-        return [] if new_name == old_name else [field_errors.forbidden("status.nodeName", "may not be changed directly")]
+        return pod_status.validate(obj, old)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None:

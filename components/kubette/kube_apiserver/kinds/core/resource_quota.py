@@ -6,7 +6,7 @@ from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -51,22 +51,22 @@ class ResourceQuotaStrategy(Strategy):
 
     def default(self, obj: Object) -> None:
         pod_defaults.round_up((obj.get("spec") or {}).get("hard"))
+        for name in ("hard", "used"):
+            pod_defaults.round_up(cells.status(obj).get(name))
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = obj.get("spec") or {}
-        hard, errors = spec.get("hard") or {}, []
-        for name, amount in hard.items():
-            where = key("spec.hard", name)
-            errors += resource_validation.standard_name(name, where)
-            if "/" not in name and name not in resource_validation.OF_QUOTAS and not name.startswith(("hugepages-", "requests.hugepages-")):
-                errors.append(field_errors.invalid(where, name, "must be a standard resource for quota"))
-            errors += field_checks.resource_amount(name, amount, where)
+        hard = spec.get("hard") or {}
+        errors = rules.struct(hard=_amounts)(spec, "spec")
         if spec.get("scopeSelector") is not None:
             errors += _selector(spec["scopeSelector"], set(hard))
         return errors + _scopes(spec.get("scopes") or [], set(hard))
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable((obj.get("spec") or {}).get("scopes"), (old.get("spec") or {}).get("scopes"), "spec.scopes")
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return rules.struct(hard=_amounts, used=_amounts)(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)
@@ -75,6 +75,17 @@ class ResourceQuotaStrategy(Strategy):
         requests = ", ".join(text for resource, text in shown.items() if not resource.startswith("limits."))
         limits = ", ".join(text for resource, text in shown.items() if resource.startswith("limits."))
         return [cells.name(obj), requests, limits, cells.age(obj, now)]
+
+
+def _amounts(amounts: Object | None, path: str) -> Errors:
+    errors: Errors = []
+    for name, amount in (amounts or {}).items():
+        where = key(path, name)
+        errors += resource_validation.standard_name(name, where)
+        if "/" not in name and name not in resource_validation.OF_QUOTAS and not name.startswith(("hugepages-", "requests.hugepages-")):
+            errors.append(field_errors.invalid(where, name, "must be a standard resource for quota"))
+        errors += field_checks.resource_amount(name, amount, where)
+    return errors
 
 
 def _scopes(scopes: list[str], hard: set[str]) -> Errors:

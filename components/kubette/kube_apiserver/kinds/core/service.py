@@ -7,7 +7,7 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -62,6 +62,8 @@ class ServiceStrategy(Strategy):
             return
         _keep_allocated(obj.setdefault("spec", {}), old.get("spec") or {})
         _default_families(obj["spec"])
+        if obj["spec"].get("type") != "LoadBalancer":
+            obj["status"] = cells.status(obj) | {"loadBalancer": {}}
 
     def validate_spec(self, obj: Object) -> Errors:
         return service_validation.service(obj)
@@ -78,6 +80,10 @@ class ServiceStrategy(Strategy):
         if former.get("type") == new.get("type") == "LoadBalancer" and new.get("loadBalancerClass") != former.get("loadBalancerClass"):
             errors.append(field_errors.invalid("spec.loadBalancerClass", new.get("loadBalancerClass"), "may not change once set"))
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        rule = load_balancer.OF_SERVICE if obj["spec"].get("type") == "LoadBalancer" else load_balancer.OF_OTHER_SERVICE
+        return rule(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -46,6 +47,9 @@ class FlowSchemaStrategy(Strategy):
         for index, rule in enumerate(spec.get("rules") or []):
             errors += _rule(rule, child("spec.rules", index))
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return conditions.STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

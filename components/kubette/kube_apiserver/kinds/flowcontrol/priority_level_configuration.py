@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -46,6 +47,9 @@ class PriorityLevelConfigurationStrategy(Strategy):
         if limited is None:
             return [*errors, field_errors.required("spec.limited", "must not be empty when type is Limited")]
         return errors + _limited(limited, "spec.limited")
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return conditions.STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -5,7 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -52,6 +52,9 @@ class IngressStrategy(Strategy):
         if name is not None:
             errors += [field_errors.invalid("spec.ingressClassName", name, text) for text in names.dns1123_subdomain(name)]
         return errors
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return load_balancer.OF_INGRESS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

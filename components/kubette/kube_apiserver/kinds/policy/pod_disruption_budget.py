@@ -5,10 +5,14 @@ from typing import Any
 from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
+
+_STATUS = rules.all_of(rules.struct(conditions=CONDITIONS), rules.counts("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"))
 
 
 class PodDisruptionBudgetStrategy(Strategy):
@@ -37,6 +41,9 @@ class PodDisruptionBudgetStrategy(Strategy):
         if policy is not None and policy not in ("AlwaysAllow", "IfHealthyBudget"):
             errors.append(field_errors.not_supported("spec.unhealthyPodEvictionPolicy", policy, ("AlwaysAllow", "IfHealthyBudget")))
         return errors + object_meta.label_selector(spec.get("selector"), "spec.selector")
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return _STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

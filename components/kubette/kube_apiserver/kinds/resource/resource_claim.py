@@ -30,10 +30,16 @@ _STATUS = struct(
     reservedFor=each(struct(resource=required(), name=required(), uid=required()), at_most(256), unique("uid")),
     devices=each(all_of(_DEVICE, struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK))),
 )
+_UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})  # upstream prints a struct whose parts are private
 _RESULT = "status.allocation.devices.results"
 _GATED = device_requests.gated("spec")
 _GATED["DRAAdminAccess"] += (f"{_RESULT}.adminAccess",)
 _GATED["DRAConsumableCapacity"] += (f"{_RESULT}.shareID", f"{_RESULT}.consumedCapacity", "status.devices.shareID")
+_GATED["DRADeviceBindingConditions"] = (
+    "status.allocation.allocationTimestamp",
+    f"{_RESULT}.bindingConditions",
+    f"{_RESULT}.bindingFailureConditions",
+)
 
 
 class ResourceClaimStrategy(Strategy):
@@ -65,7 +71,7 @@ class ResourceClaimStrategy(Strategy):
         allocated = _allocated(status)
         for index, device in enumerate(status.get("devices", ())):
             if _identity(device) not in allocated:
-                errors.append(field_errors.invalid(child("status.devices", index), _identity(device), "must be an allocated device in the claim"))
+                errors.append(field_errors.invalid(child("status.devices", index), _UNPRINTED_DEVICE, "must be an allocated device in the claim"))
         users, allocation = status.get("reservedFor", ()), status.get("allocation")
         if users and allocation is None:
             errors.append(field_errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set"))

@@ -1,9 +1,21 @@
 """Pure: the conditions of newer kinds (`metav1.Condition`)."""
 
 import re
+from typing import Any
 
-from kubette.apimachinery import names
-from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, at_least, bytes_at_most, each, holds, required, struct, unique, word
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import child
+from kubette.kube_apiserver.kinds.shared.rules import (
+    QUALIFIED_NAME,
+    Errors,
+    Rule,
+    at_least,
+    bytes_at_most,
+    holds,
+    required,
+    struct,
+    word,
+)
 
 _REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?"
 _NO_REASON = names.regex_error(
@@ -12,14 +24,26 @@ _NO_REASON = names.regex_error(
     _REASON,
     *("my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"),
 )
-CONDITIONS = each(
-    struct(
-        type=QUALIFIED_NAME,
-        status=word("False", "True", "Unknown"),
-        observedGeneration=at_least(0, "must be greater than or equal to zero"),
-        lastTransitionTime=required(),
-        reason=required(holds(re.compile(_REASON).fullmatch, _NO_REASON), bytes_at_most(1024)),
-        message=bytes_at_most(32 * 1024),
-    ),
-    unique("type"),
+_CONDITION = struct(
+    type=QUALIFIED_NAME,
+    status=word("False", "True", "Unknown"),
+    observedGeneration=at_least(0, "must be greater than or equal to zero"),
+    lastTransitionTime=required(),
+    reason=required(holds(re.compile(_REASON).fullmatch, _NO_REASON), bytes_at_most(1024)),
+    message=bytes_at_most(32 * 1024),
 )
+
+
+def _conditions(found: list[dict[str, Any]] | None, path: str) -> Errors:
+    errors: Errors = []
+    seen = set()
+    for index, one in enumerate(found or ()):
+        where, kind = child(path, index), one.get("type", "")
+        if kind in seen:
+            errors.append(field_errors.duplicate(child(where, "type"), kind))
+        seen.add(kind)
+        errors += _CONDITION(one, where)
+    return errors
+
+
+CONDITIONS: Rule = _conditions

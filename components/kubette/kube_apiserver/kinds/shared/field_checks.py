@@ -43,6 +43,10 @@ def is_ip(value: Any) -> bool:
     return True
 
 
+def ip(value: Any, path: str) -> Errors:
+    return [] if is_ip(value) else [field_errors.invalid(path, value or "", NOT_AN_IP)]
+
+
 def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     try:
         return ipaddress.ip_network(cidr, strict=False) if re.search(r"/[0-9]+$", cidr) else None

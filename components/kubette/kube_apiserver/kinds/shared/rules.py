@@ -92,6 +92,22 @@ def entries(of_key: Rule, *of_value: Rule) -> Rule:
     return check
 
 
+def counts(*fields: str) -> Rule:
+    """Of a struct: none of these is negative."""
+    return struct(**dict.fromkeys(fields, NOT_NEGATIVE))
+
+
+def not_above(whole: str, *parts: str, called: str = "") -> Rule:
+    """Of a struct: each of `parts` counts some of what `whole` counts. `called` is its name in the error, where that is not its path."""
+
+    def check(found: dict[str, Any] | None, path: str) -> Errors:
+        numbers, why = found or {}, f"cannot be greater than {called or child(path, whole)}"
+        return [field_errors.invalid(child(path, part), numbers.get(part, 0), why) for part in parts if numbers.get(part, 0) > numbers.get(whole, 0)]
+
+    return check
+
+
+NOT_NEGATIVE = at_least(0, "must be greater than or equal to 0")
 LABEL = text(names.dns1123_label)
 SUBDOMAIN = text(names.dns1123_subdomain)
 QUALIFIED_NAME = text(names.qualified_name)

@@ -6,6 +6,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
 
@@ -99,6 +100,8 @@ class WorkloadStrategy(Strategy):
     rechecks_name = False
     has_generation = True
     status_keeps_labels = True
+    # What must hold of the numbers of pods in the status.
+    status_rule: rules.Rule
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
@@ -118,3 +121,11 @@ class WorkloadStrategy(Strategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable((obj.get("spec") or {}).get("selector"), (old.get("spec") or {}).get("selector"), "spec.selector")
+
+    def validate_status(self, obj: Object, old: Object) -> Errors:
+        status = obj.get("status") or {}
+        errors = type(self).status_rule(status, "status")
+        count, before = status.get("collisionCount"), (old.get("status") or {}).get("collisionCount")
+        if before is not None and (count is None or count < before):  # names of revisions that were taken would be tried again
+            errors.append(field_errors.invalid(child("status", "collisionCount"), count or 0, "cannot be decremented"))
+        return errors

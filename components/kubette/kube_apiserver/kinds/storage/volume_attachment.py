@@ -7,13 +7,32 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
 
+_METADATA_BYTES_MAX = 256 * 1024
+_MESSAGE_BYTES_MAX = 1024
+
+
+def _metadata(found: dict[str, str] | None, path: str) -> Errors:
+    size = sum(len(name.encode()) + len(value.encode()) for name, value in (found or {}).items())
+    return [field_errors.too_long(path, _METADATA_BYTES_MAX)] if size > _METADATA_BYTES_MAX else []
+
+
+def _message(text: str | None, path: str) -> Errors:
+    """Upstream names the limit of the metadata here."""
+    return [field_errors.too_long(path, _METADATA_BYTES_MAX)] if len((text or "").encode()) > _MESSAGE_BYTES_MAX else []
+
+
+_ERROR = rules.struct(message=_message, errorCode=rules.at_least(0, names.between(0, INT32_MAX)))
+_STATUS = rules.struct(attachmentMetadata=_metadata, attachError=_ERROR, detachError=_ERROR)
+
 
 class VolumeAttachmentStrategy(Strategy):
     initial_status = {"attached": False}
+    gated = {"MutableCSINodeAllocatableCount": ("status.attachError.errorCode", "status.detachError.errorCode")}
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
 
     def validate(self, obj: Object) -> Errors:
@@ -35,6 +54,9 @@ class VolumeAttachmentStrategy(Strategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable(obj.get("spec"), old.get("spec"), "spec")
+
+    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+        return _STATUS(obj.get("status"), "status")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

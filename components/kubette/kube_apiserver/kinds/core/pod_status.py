@@ -1,0 +1,101 @@
+"""Pure: what may be said of a pod in its status, whoever says it (upstream's ValidatePodStatusUpdate)."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.shared import field_checks, rules
+
+Object = dict[str, Any]
+Errors = list[FieldError]
+
+_LISTS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers", "ephemeralContainerStatuses": "ephemeralContainers"}
+_ONE_A_FAMILY = "may specify no more than one IP for each IP family"
+_GENERATION = rules.struct(observedGeneration=rules.at_least(0, "must be a non-negative integer"))
+_ID = rules.text(lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)])
+_USERS = rules.each(rules.struct(user=rules.struct(linux=rules.struct(uid=_ID, gid=_ID, supplementalGroups=rules.each(_ID)))))
+
+
+def default(status: Object) -> None:
+    """`podIP` is the first of `podIPs`; where they disagree, the older field wins."""
+    first = status["podIPs"][0].get("ip") if status.get("podIPs") else None
+    if status.get("podIP") and status["podIP"] != first:
+        status["podIPs"] = [{"ip": status["podIP"]}]
+    elif first:
+        status["podIP"] = first
+
+
+def validate(pod: Object, old: Object, path: str = "status") -> Errors:
+    spec, status, before = old.get("spec") or {}, pod.get("status") or {}, old.get("status") or {}
+    errors = rules.struct(conditions=rules.each(_condition))(status, path)
+    if status.get("nominatedNodeName") != before.get("nominatedNodeName"):
+        errors += rules.struct(nominatedNodeName=rules.optional(rules.SUBDOMAIN))(status, path)
+    errors += _GENERATION(status, path)
+    if status.get("qosClass") != before.get("qosClass"):
+        errors.append(field_errors.invalid(child(path, "qosClass"), status.get("qosClass", ""), field_errors.IMMUTABLE))
+    for name in _LISTS:
+        errors += _ended_for_good(spec, name, status.get(name, ()), before.get(name, ()), child(path, name))
+    errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"))
+    errors += _addresses(status.get("podIPs", []), child(path, "podIPs"))
+    errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
+    return errors + rules.struct(**dict.fromkeys(_LISTS, _USERS))(status, path)
+
+
+def _condition(condition: Object, path: str) -> Errors:
+    return _GENERATION(condition, path) + rules.QUALIFIED_NAME(condition.get("type"), child(path, "Type"))
+
+
+def _ended_for_good(spec: Object, listed_in: str, statuses: list[Object], before: list[Object], path: str) -> Errors:
+    """A container that will not be started again stays terminated."""
+    errors: Errors = []
+    for index, one in enumerate(before):
+        end = (one.get("state") or {}).get("terminated")
+        if end is None or _may_restart(spec, listed_in, one.get("name"), end.get("exitCode", 0)):
+            continue
+        if any(new.get("name") == one.get("name") and "terminated" not in (new.get("state") or {}) for new in statuses):
+            errors.append(field_errors.forbidden(child(child(path, index), "state"), "may not be transitioned to non-terminated state"))
+    return errors
+
+
+def _may_restart(spec: Object, listed_in: str, name: str | None, exit_code: int) -> bool:
+    if listed_in == "ephemeralContainerStatuses":
+        return False
+    if any(one.get("restartPolicyRules") for group in _LISTS.values() for one in spec.get(group, ())):
+        return True  # a rule of one container may restart them all
+    own = next((one.get("restartPolicy") for one in spec.get(_LISTS[listed_in], ()) if one.get("name") == name), None)
+    policy = own or spec.get("restartPolicy")
+    return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
+
+
+def _claims(statuses: list[Object], spec: Object, path: str) -> Errors:
+    errors: Errors = []
+    wanted, seen = {one.get("name") for one in spec.get("resourceClaims", ())}, set()
+    for index, one in enumerate(statuses):
+        name, where = one.get("name", ""), child(path, index)
+        if name not in wanted:
+            errors.append(field_errors.invalid(child(where, "name"), name, "must match the name of an entry in `spec.resourceClaims`"))
+        if name in seen:
+            errors.append(field_errors.duplicate(child(where, "name"), name))
+        seen.add(name)
+        errors += rules.optional(rules.SUBDOMAIN)(one.get("resourceClaimName"), child(where, "name"))
+    return errors
+
+
+def _addresses(listed: list[Object], path: str) -> Errors:
+    addresses = [one.get("ip", "") for one in listed]
+    errors = rules.each(field_checks.ip)(addresses, path)
+    if len(addresses) < 2:
+        return errors
+    wrong = next((index for index, one in enumerate(addresses) if not field_checks.is_ip(one)), None)
+    if wrong is not None:
+        errors.append(FieldError("Internal error", path, None, f"failed to check for dual stack with error:invalid IP[{wrong}]: {addresses[wrong]}"))
+    if wrong is not None or sorted(":" in one for one in addresses) != [False, True]:
+        errors.append(field_errors.invalid(path, listed, _ONE_A_FAMILY))
+    return errors
+
+
+def _host_addresses(listed: list[Object], first: str, path: str) -> Errors:
+    if listed and listed[0].get("ip", "") != first:
+        wrong = field_errors.invalid(child(child(path, 0), "ip"), listed[0].get("ip", ""), "must be equal to `hostIP`")
+        return [wrong, *_addresses(listed, path)]
+    return _addresses(listed, path)

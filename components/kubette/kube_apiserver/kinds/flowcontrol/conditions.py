@@ -1,0 +1,22 @@
+"""Pure: the status of flow schemas and priority levels, which is conditions alone."""
+
+from typing import Any
+
+from kubette.apimachinery import field_errors
+from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.shared import rules
+
+
+def _conditions(found: list[dict[str, Any]] | None, path: str) -> list[FieldError]:
+    errors, seen = [], set()
+    for index, condition in enumerate(found or ()):
+        kind, where = condition.get("type", ""), child(child(path, index), "type")
+        if kind in seen:
+            errors.append(field_errors.duplicate(where, kind))
+        seen.add(kind)
+        if not kind:
+            errors.append(field_errors.required(where))
+    return errors
+
+
+STATUS = rules.struct(conditions=_conditions)

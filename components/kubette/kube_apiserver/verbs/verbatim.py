@@ -1,0 +1,59 @@
+"""A field that upstream keeps as the client's bytes and compares byte by byte: the `data` of a ControllerRevision.
+
+Go's clients and kubectl write JSON without blanks, and so does every patch when it encodes its result. So a revision that was sent with blanks (Python's
+`json.dumps` has them) can be replaced by the same bytes, and never be patched. Only blanks are told apart here: what earlier releases of this server
+have stored has none, but may have its keys in any order, and has to remain patchable.
+"""
+
+import json
+import re
+from typing import Any
+
+import orjson
+
+from kubette.apimachinery import field_errors
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.filters import bodies
+
+Object = dict[str, Any]
+
+_STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
+_MEMBER = re.compile(rf"\s*[{{,]\s*({_STRING})\s*:\s*")
+_ONE_LINE = str.maketrans("\t\r\n", "   ")  # a watch sends an object a line
+
+
+def with_blanks(document: bytes, name: str) -> str:
+    """A member of a JSON object as it is written there, if it has blanks outside its strings; else nothing. Also nothing for what is no JSON."""
+    found, at, text = "", 0, document.decode(errors="replace")
+    try:
+        while member := _MEMBER.match(text, at):
+            _, at = json.JSONDecoder().raw_decode(text, member.end())
+            if json.loads(member[1]) == name:
+                found = text[member.end() : at].translate(_ONE_LINE)
+        orjson.loads(found)  # it is stored as it is, and this is what reads it
+    except (ValueError, RecursionError):
+        return ""
+    return found if " " in re.sub(_STRING, "", found) else ""
+
+
+async def _stored(call: Call) -> str:
+    assert call.resource.store is not None
+    found = await call.resource.store.find(call.info.namespace, call.info.name)
+    return with_blanks(found.data, call.resource.strategy.verbatim) if found is not None else ""
+
+
+async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
+    """Of an update that leaves the meaning as it is: another is the strategy's to refuse. Protobuf is answered without blanks, so it may come back so."""
+    name = call.resource.strategy.verbatim
+    is_protobuf = call.request.headers.get("Content-Type", "").startswith(bodies.PROTOBUF)
+    if obj.get(name) != old.get(name) or is_protobuf or call.spelling == await _stored(call):
+        return []
+    return [field_errors.invalid(name, obj.get(name), field_errors.IMMUTABLE)]
+
+
+async def for_storage(call: Call, obj: Object, *, is_new: bool) -> Object:
+    """The object with that field as bytes. Admission may have changed what the client said."""
+    name = call.resource.strategy.verbatim
+    text = call.spelling if is_new else await _stored(call)
+    return obj | {name: orjson.Fragment(text)} if text and orjson.loads(text) == obj.get(name) else obj
