@@ -209,6 +209,7 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         meta.metadata(merged).pop("resourceVersion", None)
         write.settle_metadata(call, merged)
         new = call.resource.to_stored(merged)
+        call.resource.strategy.default(new)
         return await write.create_in_update(call, new, opts)
 
     found = await persist.update(call, change, opts.dry_run, create=not subresource)

@@ -102,7 +102,7 @@ async def _measured(call: Call, work: Awaitable[T]) -> T:
 
 
 def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
-    """Managed fields: its author owns what he said and the defaults; what allocators, admission and strategies add is nobody's."""
+    """Defaults and managed fields: its author owns what he said and the defaults; what allocators, admission and strategies add is nobody's."""
     resource = call.resource
     resource.strategy.default(obj)
     if resource.strategy.initial_status is not None and resource.kind.has_status():
@@ -111,7 +111,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
 
 
 def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
-    """A new object as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
+    """A new object, which has its defaults, as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
     return _measured(call, _admit_create(call, obj, options))
 
 
@@ -121,7 +121,6 @@ async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Objec
         raise status.bad_request("resourceVersion should not be set on objects to be created")
     for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
         metadata.pop(name, None)
-    call.resource.strategy.default(obj)
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
 

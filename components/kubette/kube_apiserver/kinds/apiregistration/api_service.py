@@ -2,11 +2,12 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery import meta, names
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -29,38 +30,32 @@ class APIServiceStrategy(Strategy):
         obj["status"] = conditions.status_of({}, conditions.LOCAL, context.now) if cells.spec(obj).get("service") is None else {}
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
+        spec = Field(obj)["spec"]
+        version, group, service, authorities, is_unverified = (
+            spec[name] for name in ("version", "group", "service", "caBundle", "insecureSkipTLSVerify")
+        )
         errors: Errors = []
-        version, group = spec.get("version") or "", spec.get("group") or ""
-        text = f'must be `spec.version+"."+spec.group`: "{version}.{group}"'
+        wanted = f"{version.value or ''}.{group.value or ''}"
         for name in ("generateName", "name"):
-            given = (obj.get("metadata") or {}).get(name)
-            if given and not names.path_segment(given) and given != f"{version}.{group}":
-                errors.append(field_errors.invalid(f"metadata.{name}", given, text))
-        if not group and version != "v1":
-            errors.append(field_errors.required("spec.group", "only v1 may have an empty group and it better be legacy kube"))
-        elif group:
-            errors += [field_errors.invalid("spec.group", group, text) for text in names.dns1123_subdomain(group)]
-        errors += [field_errors.invalid("spec.version", version, text) for text in names.dns1035_label(version)]
+            given = Field(obj)["metadata"][name]
+            if given and not names.path_segment(given.value) and given.value != wanted:
+                errors += given.invalid(f'must be `spec.version+"."+spec.group`: "{wanted}"')
+        if group:
+            errors += group.text(names.dns1123_subdomain)
+        elif version.value != "v1":
+            errors += group.required("only v1 may have an empty group and it better be legacy kube")
+        errors += version.text(names.dns1035_label)
         for name, high in (("groupPriorityMinimum", 20000), ("versionPriority", 1000)):
-            value = spec.get(name) or 0
-            if not 0 < value <= high:
-                errors.append(field_errors.invalid(child("spec", name), value, f"must be positive and less than {high}"))
-        service = spec.get("service")
-        if service is None:
-            if spec.get("caBundle"):
-                errors.append(field_errors.invalid("spec.caBundle", f"{len(spec['caBundle'])} bytes", "local APIServices may not have a caBundle"))
-            if spec.get("insecureSkipTLSVerify"):
-                text = "local APIServices may not have insecureSkipTLSVerify"
-                errors.append(field_errors.invalid("spec.insecureSkipTLSVerify", True, text))
-            return errors
-        errors += [field_errors.required(child("spec.service", name)) for name in ("namespace", "name") if not service.get(name)]
-        port = service.get("port") or 0
-        errors += [field_errors.invalid("spec.service.port", port, f"port is not valid: {text}") for text in names.port_number(port)]
-        if spec.get("insecureSkipTLSVerify") and spec.get("caBundle"):
-            text = "may not be true if caBundle is present"
-            errors.append(field_errors.invalid("spec.insecureSkipTLSVerify", True, text))
-        return errors
+            if not 0 < (spec[name].value or 0) <= high:
+                errors += spec[name].otherwise(0).invalid(f"must be positive and less than {high}")
+        if not service.is_set:
+            if authorities:
+                errors += authorities.showing(f"{len(authorities.value)} bytes").invalid("local APIServices may not have a caBundle")
+            return errors + (is_unverified.invalid("local APIServices may not have insecureSkipTLSVerify") if is_unverified else [])
+        errors += [error for name in ("namespace", "name") if not service[name] for error in service[name].required()]
+        port = service["port"].otherwise(0)
+        errors += [error for text in names.port_number(port.value) for error in port.invalid(f"port is not valid: {text}")]
+        return errors + (is_unverified.invalid("may not be true if caBundle is present") if is_unverified and authorities else [])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return _STATUS(obj.get("status"), "status")

@@ -7,7 +7,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object
 
 Errors = list[FieldError]
@@ -15,13 +15,15 @@ Errors = list[FieldError]
 # The template's own generation, from before ControllerRevisions; kubectl still shows it.
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
+_STATUS = rules.all_of(
+    rules.counts("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady", "observedGeneration"),
+    rules.counts("updatedNumberScheduled", "numberAvailable", "numberUnavailable", "collisionCount"),
+)
+
 
 class DaemonSetStrategy(workload.WorkloadStrategy):
     initial_status = {"currentNumberScheduled": 0, "numberMisscheduled": 0, "desiredNumberScheduled": 0, "numberReady": 0}
-    status_rule = rules.all_of(
-        rules.counts("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady", "observedGeneration"),
-        rules.counts("updatedNumberScheduled", "numberAvailable", "numberUnavailable", "collisionCount"),
-    )
+    status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns(
         "Name", "Desired#", "Current#", "Ready#", "Up-to-date#", "Available#", "Node Selector", "Age", "Containers*", "Images*", "Selector*"
     )
@@ -53,22 +55,18 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
             meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        selector, template = spec.get("selector"), spec.get("template") or {}
-        errors = object_meta.label_selector(selector, "spec.selector")
-        if not errors:
-            errors += workload.unmatched(template, selector, "spec.template")
-        if selector is not None and not selector.get("matchLabels") and not selector.get("matchExpressions"):
-            errors.append(field_errors.invalid("spec.selector", selector, "empty selector is invalid for daemonset"))
-        errors += pod_validation.pod_template(template, "spec.template")
-        errors += workload.runs_for_ever(template, "spec.template", "DaemonSet")
-        errors += not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
-        strategy = spec.get("updateStrategy") or {}
-        if strategy.get("type") == "RollingUpdate":
-            errors += _rolling_update(strategy.get("rollingUpdate") or {}, "spec.updateStrategy.rollingUpdate")
-        elif strategy.get("type") != "OnDelete":
-            errors.append(field_errors.not_supported("spec.updateStrategy", strategy, ("RollingUpdate", "OnDelete")))
-        return errors + not_negative(spec.get("revisionHistoryLimit"), "spec.revisionHistoryLimit")
+        spec = Field(obj)["spec"]
+        selector, template, strategy = spec["selector"], spec["template"], spec["updateStrategy"].otherwise({})
+        errors = selector.check(object_meta.label_selector) or workload.unmatched(template, selector.value)
+        if selector.is_set and not selector["matchLabels"] and not selector["matchExpressions"]:
+            errors += selector.invalid("empty selector is invalid for daemonset")
+        errors += template.check_struct(pod_validation.pod_template) + workload.runs_for_ever(template, "DaemonSet")
+        errors += spec["minReadySeconds"].not_negative()
+        if strategy["type"].value == "RollingUpdate":
+            errors += strategy["rollingUpdate"].check_struct(_rolling_update)
+        elif strategy["type"].value != "OnDelete":
+            errors += strategy.not_supported(("RollingUpdate", "OnDelete"))
+        return errors + spec["revisionHistoryLimit"].not_negative()
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         return self.validate_transition(obj, old) + self.validate_spec(obj)

@@ -6,21 +6,23 @@ from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
+
+_STATUS = rules.all_of(
+    rules.counts("observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"),
+    rules.counts("terminatingReplicas", "collisionCount"),
+    rules.not_above("replicas", "updatedReplicas", "readyReplicas", "availableReplicas"),
+    rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
+)
 
 
 class DeploymentStrategy(workload.WorkloadStrategy):
     initial_status = {}
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
-    status_rule = rules.all_of(
-        rules.counts("observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"),
-        rules.counts("terminatingReplicas", "collisionCount"),
-        rules.not_above("replicas", "updatedReplicas", "readyReplicas", "availableReplicas"),
-        rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
-    )
+    status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns("Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*")
 
     def default(self, obj: Object) -> None:
@@ -42,16 +44,13 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         return super().generation_changes(obj, old) or meta.annotations(obj) != meta.annotations(old)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = not_negative(spec.get("replicas"), "spec.replicas")
-        errors += workload.selected_template(spec, "deployment")
-        errors += workload.runs_for_ever(spec.get("template") or {}, "spec.template", "ReplicaSet")
-        errors += _strategy(spec.get("strategy") or {}, "spec.strategy")
-        for name in ("minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"):
-            errors += not_negative(spec.get(name), f"spec.{name}")
-        deadline = spec.get("progressDeadlineSeconds")
-        if deadline is not None and deadline <= (spec.get("minReadySeconds") or 0):
-            errors.append(field_errors.invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds"))
+        spec = Field(obj)["spec"]
+        errors = spec["replicas"].not_negative() + workload.selected_template(spec, "deployment")
+        errors += workload.runs_for_ever(spec["template"], "ReplicaSet") + spec["strategy"].check_struct(_strategy)
+        errors += spec.check(rules.counts("minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"))
+        deadline = spec["progressDeadlineSeconds"]
+        if deadline.is_set and deadline.value <= (spec["minReadySeconds"].value or 0):
+            errors += deadline.invalid("must be greater than minReadySeconds")
         return errors
 
     def cells(self, obj: Object, now: float) -> list[Any]:

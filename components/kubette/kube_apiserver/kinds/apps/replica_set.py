@@ -5,21 +5,23 @@ from typing import Any
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
+
+_STATUS = rules.all_of(
+    rules.counts("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration", "terminatingReplicas"),
+    rules.not_above("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"),
+    rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
+)
 
 
 class ReplicaSetStrategy(workload.WorkloadStrategy):
     initial_status = {"replicas": 0}
     selectable = ("status.replicas",)
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
-    status_rule = rules.all_of(
-        rules.counts("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration", "terminatingReplicas"),
-        rules.not_above("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"),
-        rules.not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
-    )
+    status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns("Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*")
 
     def default(self, obj: Object) -> None:
@@ -31,10 +33,10 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
         return super().selectable_fields(obj) | {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = not_negative(spec.get("replicas"), "spec.replicas") + not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
+        spec = Field(obj)["spec"]
+        errors = spec.check(rules.counts("replicas", "minReadySeconds"))
         errors += workload.selected_template(spec, "deployment")  # upstream says deployment here too
-        return errors + workload.runs_for_ever(spec.get("template") or {}, "spec.template", "ReplicaSet")
+        return errors + workload.runs_for_ever(spec["template"], "ReplicaSet")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

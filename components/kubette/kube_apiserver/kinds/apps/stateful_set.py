@@ -3,11 +3,11 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, go_structs, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object
 
 Errors = list[FieldError]
@@ -27,15 +27,17 @@ _IMMUTABLE_TEXT = (
     "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
 )
 
+_STATUS = rules.all_of(
+    rules.counts("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas", "observedGeneration", "collisionCount"),
+    rules.not_above("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"),
+    rules.not_above("readyReplicas", "availableReplicas"),
+)
+
 
 class StatefulSetStrategy(workload.WorkloadStrategy):
     name_check = staticmethod(names.dns1123_label)  # it begins the host names of the pods
     initial_status = {"replicas": 0, "availableReplicas": 0}
-    status_rule = rules.all_of(
-        rules.counts("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas", "observedGeneration", "collisionCount"),
-        rules.not_above("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"),
-        rules.not_above("readyReplicas", "availableReplicas"),
-    )
+    status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
 
     def default(self, obj: Object) -> None:
@@ -75,42 +77,27 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
 
     def validate(self, obj: Object) -> Errors:
         # What cannot change later is looked at once.
-        claims = (obj.get("spec") or {}).get("volumeClaimTemplates") or []
-        errors = [
-            error
-            for index, claim in enumerate(claims)
-            for error in persistent_volume_claim.claim_spec(claim.get("spec") or {}, child(child("spec.volumeClaimTemplates", index), "spec"))
-        ]
-        service = (obj.get("spec") or {}).get("serviceName")
-        errors += [field_errors.invalid("spec.serviceName", service, text) for text in names.dns1123_label(service)] if service else []
+        spec = Field(obj)["spec"]
+        errors = [error for claim in spec["volumeClaimTemplates"] for error in claim["spec"].check_struct(persistent_volume_claim.claim_spec)]
+        errors += spec["serviceName"].text(names.dns1123_label) if spec["serviceName"] else []
         return self.validate_metadata(obj) + errors + self.validate_spec(obj)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        policy = spec.get("podManagementPolicy")
-        if policy not in ("OrderedReady", "Parallel"):
-            errors.append(field_errors.invalid("spec.podManagementPolicy", policy, "must be 'OrderedReady' or 'Parallel'"))
-        strategy = spec.get("updateStrategy") or {}
-        kind, rolling = strategy.get("type"), strategy.get("rollingUpdate")
-        if kind == "OnDelete":
-            if rolling is not None:
-                text = "only allowed for updateStrategy 'RollingUpdate'"
-                errors.append(field_errors.invalid("spec.updateStrategy.rollingUpdate", rolling, text))
-        elif kind == "RollingUpdate":
-            errors += not_negative((rolling or {}).get("partition"), "spec.updateStrategy.rollingUpdate.partition")
-            errors += _max_unavailable((rolling or {}).get("maxUnavailable"), "spec.updateStrategy.rollingUpdate.maxUnavailable")
+        spec = Field(obj)["spec"]
+        policy, strategy = spec["podManagementPolicy"], spec["updateStrategy"].otherwise({})
+        errors = [] if policy.value in ("OrderedReady", "Parallel") else policy.invalid("must be 'OrderedReady' or 'Parallel'")
+        rolling = strategy["rollingUpdate"]
+        if strategy["type"].value == "OnDelete":
+            errors += rolling.invalid("only allowed for updateStrategy 'RollingUpdate'") if rolling.is_set else []
+        elif strategy["type"].value == "RollingUpdate":
+            errors += rolling["partition"].not_negative() + rolling["maxUnavailable"].check(_max_unavailable)
         else:
-            errors.append(field_errors.invalid("spec.updateStrategy", strategy, "must be 'RollingUpdate' or 'OnDelete'"))
-        retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
+            errors += strategy.invalid("must be 'RollingUpdate' or 'OnDelete'")
         for name in ("whenDeleted", "whenScaled"):
-            if retention.get(name) not in _RETENTION:
-                errors.append(field_errors.not_supported(f"spec.persistentVolumeClaimRetentionPolicy.{name}", retention.get(name), _RETENTION))
-        for name in ("replicas", "minReadySeconds"):
-            errors += not_negative(spec.get(name), f"spec.{name}")
-        errors += not_negative((spec.get("ordinals") or {}).get("start"), "spec.ordinals.start")
-        errors += workload.selected_template(spec, "statefulset", template=_pods_template(spec), no_selector="")
-        return errors + workload.runs_for_ever(spec.get("template") or {}, "spec.template", "StatefulSet")
+            errors += spec["persistentVolumeClaimRetentionPolicy"][name].one_of(*_RETENTION)
+        errors += spec.check(rules.counts("replicas", "minReadySeconds")) + spec["ordinals"]["start"].not_negative()
+        errors += workload.selected_template(spec, "statefulset", template=_pods_template(spec.value or {}), no_selector="")
+        return errors + workload.runs_for_ever(spec["template"], "StatefulSet")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]

@@ -8,6 +8,7 @@ from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared.rules import counts
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -62,25 +63,20 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        low, high = spec.get("minReplicas"), spec.get("maxReplicas") or 0
-        if low is not None and low < 1:
-            errors.append(field_errors.invalid("spec.minReplicas", low, "must be greater than or equal to 1"))
-        if high < 1:
-            errors.append(field_errors.invalid("spec.maxReplicas", high, "must be greater than 0"))
-        if low is not None and high < low:
-            errors.append(field_errors.invalid("spec.maxReplicas", high, "must be greater than or equal to `minReplicas`"))
-        errors += _reference(spec.get("scaleTargetRef") or {}, "spec.scaleTargetRef", versioned=True)
-        for index, metric in enumerate(spec.get("metrics") or []):
-            errors += _metric(metric, child("spec.metrics", index))
-        if low == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or []):
-            errors.append(
-                field_errors.forbidden("spec.metrics", "must specify at least one Object or External metric to support scaling to zero replicas")
-            )
+        spec = Field(obj)["spec"]
+        low, high, metrics = spec["minReplicas"], spec["maxReplicas"].otherwise(0), spec["metrics"]
+        errors = low.invalid("must be greater than or equal to 1") if low.is_set and low.value < 1 else []
+        if high.value < 1:
+            errors += high.invalid("must be greater than 0")
+        if low.is_set and high.value < low.value:
+            errors += high.invalid("must be greater than or equal to `minReplicas`")
+        errors += spec["scaleTargetRef"].check_struct(_reference, versioned=True)
+        errors += [error for metric in metrics for error in metric.check(_metric)]
+        if low.value == 0 and not any(metric["type"].value in ("Object", "External") for metric in metrics):
+            errors += metrics.forbidden("must specify at least one Object or External metric to support scaling to zero replicas")
         for name, _ in _DIRECTIONS:
-            if (spec.get("behavior") or {}).get(name) is not None:
-                errors += _rules(spec["behavior"][name], f"spec.behavior.{name}")
+            if spec["behavior"][name].is_set:
+                errors += spec["behavior"][name].check(_rules)
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:

@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings
 from kubette.kube_apiserver.kinds.shared import workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -54,35 +54,20 @@ class CronJobStrategy(Strategy):
         return pod_warnings.template_warnings(template.get("spec") or {}, "spec.jobTemplate.spec.template.spec", annotations)
 
     def validate(self, obj: Object) -> Errors:
-        errors = super().validate(obj)
-        if len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH:
-            errors.append(field_errors.invalid("metadata.name", meta.name(obj), "must be no more than 52 characters"))
-        return errors
+        is_too_long = len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH
+        return super().validate(obj) + (Field(obj)["metadata"]["name"].invalid("must be no more than 52 characters") if is_too_long else [])
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        schedule = spec.get("schedule") or ""
-        if not schedule:
-            errors.append(field_errors.required("spec.schedule"))
-        else:
-            errors += [field_errors.invalid("spec.schedule", schedule, text) for text in cron_schedule.problems(schedule)]
-        errors += not_negative(spec.get("startingDeadlineSeconds"), "spec.startingDeadlineSeconds")
-        zone = spec.get("timeZone")
-        if zone is not None:
-            errors += [field_errors.invalid("spec.timeZone", zone, text) for text in cron_schedule.zone_problems(zone)]
-        policy = spec.get("concurrencyPolicy")
-        if policy not in ("Allow", "Forbid", "Replace"):
-            errors.append(field_errors.not_supported("spec.concurrencyPolicy", policy, ("Allow", "Forbid", "Replace")))
-        jobs = (spec.get("jobTemplate") or {}).get("spec") or {}
-        errors += job.job_spec(jobs, "spec.jobTemplate.spec")
-        if jobs.get("selector") is not None:
-            errors.append(field_errors.invalid("spec.jobTemplate.spec.selector", jobs["selector"], "`selector` will be auto-generated"))
-        if jobs.get("manualSelector"):
-            errors.append(field_errors.not_supported("spec.jobTemplate.spec.manualSelector", True, ("nil", "false")))
-        for name in ("successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
-            errors += not_negative(spec.get(name), f"spec.{name}")
-        return errors
+        spec = Field(obj)["spec"]
+        schedule, zone, jobs = spec["schedule"], spec["timeZone"], spec["jobTemplate"]["spec"]
+        errors = schedule.text(cron_schedule.problems) if schedule else schedule.required()
+        errors += spec["startingDeadlineSeconds"].not_negative() + (zone.text(cron_schedule.zone_problems) if zone.is_set else [])
+        errors += spec["concurrencyPolicy"].one_of("Allow", "Forbid", "Replace") + jobs.check_struct(job.job_spec)
+        if jobs["selector"].is_set:
+            errors += jobs["selector"].invalid("`selector` will be auto-generated")
+        if jobs["manualSelector"]:
+            errors += jobs["manualSelector"].not_supported(("nil", "false"))
+        return errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

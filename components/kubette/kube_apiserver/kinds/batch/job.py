@@ -3,14 +3,15 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta, timestamps
-from kubette.apimachinery.field_errors import OMITTED, FieldError, child, key
+from kubette.apimachinery.field_errors import OMITTED, FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.batch import job_status
+from kubette.kube_apiserver.kinds.batch import indexes, job_status
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
 
@@ -104,28 +105,26 @@ class JobStrategy(Strategy):
             hostname = f"{meta.name(obj)}-{spec['completions'] - 1}"
             if names.dns1123_label(hostname):
                 text = f"will not able to create pod with invalid DNS label: {hostname}"
-                errors.append(field_errors.invalid("metadata.name", meta.name(obj), text))
+                errors += Field(obj)["metadata"]["name"].otherwise("").invalid(text)
         return errors
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = job_spec(spec, "spec")
-        selector = spec.get("selector")
-        wrong = [field_errors.required("spec.selector")] if selector is None else object_meta.label_selector(selector, "spec.selector")
-        if selector is None or not wrong:
-            wrong += workload.unmatched(spec.get("template") or {}, selector, "spec.template")
-        return errors + wrong
+        spec = Field(obj)["spec"]
+        selector = spec["selector"]
+        wrong = selector.check(object_meta.label_selector) if selector.is_set else selector.required()
+        if not selector.is_set or not wrong:
+            wrong += workload.unmatched(spec["template"], selector.value)
+        return spec.check_struct(job_spec) + wrong
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         return _generated_selector(obj) + super().validate_change(obj, old)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new_spec, old_spec = obj.get("spec") or {}, old.get("spec") or {}
-        errors = _completions_transition(new_spec, old_spec)
-        errors += immutable(new_spec.get("selector"), old_spec.get("selector"), "spec.selector")
-        errors += _template_transition(new_spec, old_spec, old)
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        errors = _completions_transition(spec, before) + spec["selector"].same_as(before["selector"])
+        errors += _template_transition(spec["template"], before.value or {}, old)
         for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
-            errors += immutable(new_spec.get(name), old_spec.get(name), f"spec.{name}")
+            errors += spec[name].same_as(before[name])
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
@@ -158,34 +157,33 @@ def _generated_labels(obj: Object) -> dict[str, str]:
 
 def _generated_selector(obj: Object) -> Errors:
     """Whoever sends these labels himself would have the job count other pods."""
-    spec = obj.get("spec") or {}
-    if spec.get("manualSelector") or spec.get("selector") is None:
+    spec = Field(obj)["spec"]
+    selector, labels, expected = spec["selector"], spec["template"]["metadata"]["labels"].otherwise({}), _generated_labels(obj)
+    if spec["manualSelector"] or not selector.is_set:
         return []
-    labels, expected = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}, _generated_labels(obj)
-    errors = [
-        FieldError("Invalid value" if name in labels else "Required value", key("spec.template.metadata.labels", name), labels, f"must be '{value}'")
-        for name, value in expected.items()
-        if labels.get(name) != value
-    ]
-    selector = spec["selector"]
-    if not object_meta.label_selector(selector, "") and workload.unmatched({"metadata": {"labels": expected}}, selector, ""):
-        errors.append(field_errors.invalid("spec.selector", selector, "`selector` not auto-generated"))
+    errors: Errors = []
+    for name, value in expected.items():
+        label, why = labels.entry(name), f"must be '{value}'"
+        if label.value != value:
+            errors += label.showing(labels.value).invalid(why) if label.is_set else label.required(why)
+    if not selector.check(object_meta.label_selector) and workload.unmatched(Field({"metadata": {"labels": expected}}), selector.value):
+        errors += selector.invalid("`selector` not auto-generated")
     return errors
 
 
-def _completions_transition(new: Object, old: Object) -> Errors:
+def _completions_transition(spec: Field, before: Field) -> Errors:
     """Indexed jobs can be made larger and smaller together with their parallelism."""
-    completions = new.get("completions")
-    if new.get("completionMode") != _INDEXED:
-        return immutable(completions, old.get("completions"), "spec.completions")
-    if completions in (None, old.get("completions")) or completions == new.get("parallelism"):
+    completions, parallelism = spec["completions"], spec["parallelism"]
+    if spec["completionMode"].value != _INDEXED:
+        return completions.same_as(before["completions"])
+    if completions.value in (None, before["completions"].value, parallelism.value):
         return []
-    return [field_errors.invalid("spec.completions", completions, "can only be modified in tandem with spec.parallelism")]
+    return completions.invalid(f"can only be modified in tandem with {parallelism.path}")
 
 
-def _template_transition(new_spec: Object, old_spec: Object, old: Object) -> Errors:
+def _template_transition(template: Field, old_spec: Object, old: Object) -> Errors:
     """A job's template is fixed, but for scheduling directives while it is suspended and has not started."""
-    new_template, old_template = copy(new_spec.get("template") or {}), old_spec.get("template") or {}
+    new_template, old_template = copy(template.value or {}), old_spec.get("template") or {}
     if old_spec.get("suspend") and not (old.get("status") or {}).get("startTime"):
         new_pod, old_pod = new_template.setdefault("spec", {}), old_template.get("spec") or {}
         for name in ("nodeSelector", "tolerations", "schedulingGates"):
@@ -198,7 +196,7 @@ def _template_transition(new_spec: Object, old_spec: Object, old: Object) -> Err
         restore(new_template["metadata"], old_template.get("metadata") or {}, "annotations")
     if go_structs.same(new_template, old_template, "core.PodTemplateSpec"):
         return []
-    return [field_errors.invalid("spec.template", new_spec.get("template"), field_errors.IMMUTABLE)]
+    return template.invalid(field_errors.IMMUTABLE)
 
 
 def job_spec(spec: Object, path: str) -> Errors:
@@ -225,7 +223,7 @@ def job_spec(spec: Object, path: str) -> Errors:
 def _template(spec: Object, path: str) -> Errors:
     template = spec.get("template") or {}
     errors = pod_validation.pod_template(template, path)
-    policy, where = (template.get("spec") or {}).get("restartPolicy"), child(path, "spec.restartPolicy")
+    policy, where = (template.get("spec") or {}).get("restartPolicy"), child(child(path, "spec"), "restartPolicy")
     # The defaulted Always means that nothing was said: jobs have no default, and upstream says so.
     if policy in ("", "Always", None):
         errors.append(field_errors.required(where, 'valid values: "OnFailure", "Never"'))
@@ -360,26 +358,26 @@ def _success_policy(spec: Object, path: str) -> Errors:
 
 
 def _success_rule(rule: Object, completions: int, path: str) -> Errors:
-    count, indexes = rule.get("succeededCount"), rule.get("succeededIndexes")
-    if count is None and indexes is None:
+    count, listed = rule.get("succeededCount"), rule.get("succeededIndexes")
+    if count is None and listed is None:
         return [field_errors.required(path, "at least one of succeededCount or succeededIndexes must be specified")]
     errors: Errors = []
     total = 0
-    if indexes is not None:
+    if listed is not None:
         where = child(path, "succeededIndexes")
-        if len(indexes) > _SUCCEEDED_INDEXES_LENGTH_MAX:
+        if len(listed) > _SUCCEEDED_INDEXES_LENGTH_MAX:
             errors.append(field_errors.too_long(where, _SUCCEEDED_INDEXES_LENGTH_MAX))
         try:
-            total = indexes.count(indexes, completions)
+            total = indexes.count(listed, completions)
         except ValueError as error:
-            errors.append(field_errors.invalid(where, indexes, f"error parsing succeededIndexes: {error}"))
+            errors.append(field_errors.invalid(where, listed, f"error parsing succeededIndexes: {error}"))
     if count is not None:
         where = child(path, "succeededCount")
         errors += not_negative(count, where)
         if count > completions:
             text = f"must be less than or equal to {completions} (the number of specified completions)"
             errors.append(field_errors.invalid(where, count, text))
-        if indexes is not None and count > total:
+        if listed is not None and count > total:
             text = f"must be less than or equal to {total} (the number of indexes in the specified succeededIndexes field)"
             errors.append(field_errors.invalid(where, count, text))
     return errors

@@ -9,6 +9,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
@@ -98,24 +99,17 @@ class CertificateSigningRequestStrategy(Strategy):
         return errors
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        request, usages = spec.get("request") or "", spec.get("usages") or []
-        errors = [field_errors.invalid("spec.request", request or None, text) for text in _request_problems(request)]
-        if not usages:
-            errors.append(field_errors.required("spec.usages"))
+        spec = Field(obj)["spec"]
+        request, usages, signer, seconds = spec["request"], spec["usages"], spec["signerName"].otherwise(""), spec["expirationSeconds"]
+        errors = [error for text in _request_problems(request.value or "") for error in request.showing(request.value or None).invalid(text)]
+        errors += [] if usages else usages.required()
         for index, usage in enumerate(usages):
-            if usage not in _USAGES:
-                errors.append(field_errors.not_supported(child("spec.usages", index), usage, _USAGES))
-            if usage in usages[:index]:
-                errors.append(field_errors.duplicate(child("spec.usages", index), usage))
-        signer = spec.get("signerName") or ""
-        if signer == "kubernetes.io/legacy-unknown":
-            errors.append(field_errors.invalid("spec.signerName", signer, "the legacy signerName is not allowed via this API version"))
-        errors += signer_name(signer, "spec.signerName")
-        seconds = spec.get("expirationSeconds")
-        if seconds is not None and seconds < _MINIMUM_EXPIRATION_S:
-            text = "may not specify a duration less than 600 seconds (10 minutes)"
-            errors.append(field_errors.invalid("spec.expirationSeconds", seconds, text))
+            errors += usage.one_of(*_USAGES) + (usage.duplicate() if usage.value in usages.value[:index] else [])
+        if signer.value == "kubernetes.io/legacy-unknown":
+            errors += signer.invalid("the legacy signerName is not allowed via this API version")
+        errors += signer.check(signer_name)
+        if seconds.is_set and seconds.value < _MINIMUM_EXPIRATION_S:
+            errors += seconds.invalid("may not specify a duration less than 600 seconds (10 minutes)")
         return errors
 
     def cells(self, obj: Object, now: float) -> list[Any]:

@@ -2,10 +2,11 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names, object_meta
+from kubette.apimachinery import meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
@@ -45,21 +46,15 @@ class NamespaceStrategy(Strategy):
             restore(obj, old, "spec")
 
     def validate_spec(self, obj: Object) -> Errors:
-        errors: Errors = []
-        for finalizer in (obj.get("spec") or {}).get("finalizers") or []:
-            problems = names.qualified_name(finalizer)
-            errors += [field_errors.invalid("spec.finalizers", finalizer, text) for text in problems]
-            errors += [] if problems else object_meta.unqualified_finalizer(finalizer, "spec.finalizers")
-        return errors
+        finalizers = Field(obj)["spec"]["finalizers"]
+        each = (one.named_as(finalizers) for one in finalizers)
+        return [error for one in each for error in one.text(names.qualified_name) or one.check(object_meta.unqualified_finalizer)]
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        phase = (obj.get("status") or {}).get("phase")
-        if meta.is_being_deleted(obj):
-            if phase != "Terminating":
-                return [field_errors.invalid("status.Phase", phase, "may only be 'Terminating' if `deletionTimestamp` is not empty")]
-        elif phase != "Active":
-            return [field_errors.invalid("status.Phase", phase, "may only be 'Active' if `deletionTimestamp` is empty")]
-        return []
+        status = Field(obj)["status"]
+        wanted, when = ("Terminating", "not empty") if meta.is_being_deleted(obj) else ("Active", "empty")
+        phase = status["phase"].named_as(status["Phase"])
+        return [] if phase.value == wanted else phase.invalid(f"may only be '{wanted}' if `deletionTimestamp` is {when}")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.status(obj).get("phase") or "", cells.age(obj, now)]

@@ -8,6 +8,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -77,45 +78,38 @@ class NodeStrategy(Strategy):
         return ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
+        node, seen = Field(obj), set()
         errors: Errors = []
-        seen: set[tuple[Any, Any]] = set()
-        for index, taint in enumerate(spec.get("taints") or []):
-            where = child("metadata.taints", index)
-            errors += [
-                field_errors.invalid(child(where, "key"), taint.get("key") or "", text) for text in names.qualified_name(taint.get("key") or "")
-            ]
-            problems = names.label_value(taint.get("value") or "")
-            if problems:
-                errors.append(field_errors.invalid(child(where, "value"), taint.get("value"), ";".join(problems)))
-            errors += field_checks.one_of(taint.get("effect"), child(where, "effect"), ("NoSchedule", "PreferNoSchedule", "NoExecute"))
-            pair = (taint.get("key"), taint.get("effect"))
+        for taint in node["spec"]["taints"].named_as(node["metadata"]["taints"]):
+            errors += taint["key"].text(names.qualified_name)
+            if problems := names.label_value(taint["value"].value or ""):
+                errors += taint["value"].invalid(";".join(problems))
+            errors += taint["effect"].check(field_checks.one_of, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
+            pair = (taint["key"].value, taint["effect"].value)
             if pair in seen:
-                text = "taints must be unique by key and effect pair"
-                errors.append(FieldError("Duplicate value", where, taint, text))
+                errors.append(FieldError("Duplicate value", taint.path, taint.value, "taints must be unique by key and effect pair"))
             seen.add(pair)
-        for index, cidr in enumerate(spec.get("podCIDRs") or []):
+        for cidr in node["spec"]["podCIDRs"]:
             try:
-                ipaddress.ip_network(cidr)
+                ipaddress.ip_network(cidr.value)
             except ValueError:
-                errors.append(
-                    field_errors.invalid(child("spec.podCIDRs", index), cidr, "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")
-                )
-        return errors + _RESOURCES(obj.get("status"), "status")
+                errors += cidr.invalid(field_checks.NOT_A_CIDR)
+        return errors + node["status"].check(_RESOURCES)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new, former = obj.get("spec") or {}, old.get("spec") or {}
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
         errors: Errors = []
-        if former.get("podCIDRs") and new.get("podCIDRs") != former["podCIDRs"]:
-            errors.append(field_errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid'))
-        if new.get("externalID") != former.get("externalID"):
-            errors.append(field_errors.forbidden("spec.externalID", "may not be updated"))
-        if former.get("providerID") and new.get("providerID") != former["providerID"]:
-            errors.append(field_errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
+        if before["podCIDRs"] and spec["podCIDRs"] != before["podCIDRs"]:
+            errors += spec["podCIDRs"].forbidden('node updates may not change podCIDR except from "" to valid')
+        if spec["externalID"] != before["externalID"]:
+            errors += spec["externalID"].forbidden("may not be updated")
+        if before["providerID"] and spec["providerID"] != before["providerID"]:
+            errors += spec["providerID"].forbidden('node updates may not change providerID except from "" to valid')
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        return (_RESOURCES(obj.get("status"), "status")) + rules.struct(addresses=_addresses)(obj.get("status"), "status")
+        status = Field(obj)["status"]
+        return status.check(_RESOURCES) + status["addresses"].check(_addresses)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         return super().selectable_fields(obj) | {"spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"}

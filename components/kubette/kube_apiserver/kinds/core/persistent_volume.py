@@ -3,12 +3,13 @@
 import posixpath
 from typing import Any
 
-from kubette.apimachinery import field_errors, go_structs, names, quantity
-from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery import go_structs, names, quantity
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, scheduling_validation, volume_sources
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -54,43 +55,32 @@ class PersistentVolumeStrategy(Strategy):
         pod_defaults.default_volume_source(spec)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = access_modes(spec.get("accessModes"), "spec.accessModes", "") + _capacity(spec.get("capacity") or {})
-        policy = spec.get("persistentVolumeReclaimPolicy")
-        if policy not in _POLICIES:
-            errors.append(field_errors.not_supported("spec.persistentVolumeReclaimPolicy", policy, _POLICIES))
-        affinity = spec.get("nodeAffinity")
-        if affinity is not None:
-            if affinity.get("required") is None:
-                errors.append(field_errors.required("spec.nodeAffinity.required", "must specify required node constraints"))
-            else:
-                errors += scheduling_validation.node_selector(affinity["required"], "spec.nodeAffinity.required")
-        errors += volume_sources.source(spec, "spec", persistent=True)
-        if volume_sources.kind(spec) == "local" and affinity is None:
-            errors.append(field_errors.required("spec.nodeAffinity", "Local volume requires node affinity"))
-        if policy == "Recycle" and posixpath.normpath((spec.get("hostPath") or {}).get("path") or ".") == "/":
-            errors.append(field_errors.forbidden("spec.persistentVolumeReclaimPolicy", "may not be 'recycle' for a hostPath mount of '/'"))
-        storage_class = spec.get("storageClassName") or ""
-        errors += [
-            field_errors.invalid("spec.storageClassName", storage_class, text) for text in names.dns1123_subdomain(storage_class) if storage_class
-        ]
-        if spec.get("volumeMode") not in (None, "Block", "Filesystem"):
-            errors.append(field_errors.not_supported("spec.volumeMode", spec["volumeMode"], ("Block", "Filesystem")))
-        return errors + _attributes_class(spec)
+        spec = Field(obj)["spec"]
+        policy, affinity = spec["persistentVolumeReclaimPolicy"], spec["nodeAffinity"]
+        errors = spec["accessModes"].check(access_modes, "") + _capacity(spec["capacity"]) + policy.one_of(*_POLICIES)
+        if affinity["required"].is_set:
+            errors += affinity["required"].check(scheduling_validation.node_selector)
+        elif affinity.is_set:
+            errors += affinity["required"].required("must specify required node constraints")
+        errors += spec.check_struct(volume_sources.source, persistent=True)
+        if volume_sources.kind(spec.value or {}) == "local" and not affinity.is_set:
+            errors += affinity.required("Local volume requires node affinity")
+        if policy.value == "Recycle" and posixpath.normpath(spec["hostPath"]["path"].value or ".") == "/":
+            errors += policy.forbidden("may not be 'recycle' for a hostPath mount of '/'")
+        errors += spec["storageClassName"].text(names.dns1123_subdomain) if spec["storageClassName"] else []
+        return errors + spec["volumeMode"].if_set_one_of("Block", "Filesystem") + _attributes_class(spec)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new, former = obj.get("spec") or {}, old.get("spec") or {}
-        sources = [{name: value for name, value in spec.items() if name not in _COMMON} for spec in (new, former)]
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        new, former = ({name: value for name, value in (one.value or {}).items() if name not in _COMMON} for one in (spec, before))
         errors: Errors = []
-        if sources[0] != sources[1]:
-            text = "spec.persistentvolumesource is immutable after creation" + go_structs.difference(
-                sources[1], sources[0], "core.PersistentVolumeSource"
+        if new != former:
+            source = spec["persistentvolumesource"]  # the struct of Go's that holds them all
+            errors += source.forbidden(
+                f"{source.path} is immutable after creation" + go_structs.difference(former, new, "core.PersistentVolumeSource")
             )
-            errors.append(field_errors.forbidden("spec.persistentvolumesource", text))
-        errors += immutable(new.get("volumeMode"), former.get("volumeMode"), "volumeMode")
-        if former.get("nodeAffinity") is not None:
-            errors += immutable(new.get("nodeAffinity"), former.get("nodeAffinity"), "spec.nodeAffinity")
-        return errors
+        errors += spec["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(before["volumeMode"])
+        return errors + (spec["nodeAffinity"].same_as(before["nodeAffinity"]) if before["nodeAffinity"].is_set else [])
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if obj["spec"].get("persistentVolumeReclaimPolicy") != "Recycle":
@@ -117,24 +107,20 @@ class PersistentVolumeStrategy(Strategy):
         ]
 
 
-def _capacity(capacity: Object) -> Errors:
-    errors = [] if capacity else [field_errors.required("spec.capacity")]
-    if set(capacity) != {"storage"}:
-        errors.append(field_errors.not_supported("spec.capacity", capacity or None, ["storage"]))
-    for name, amount in capacity.items():
+def _capacity(capacity: Field) -> Errors:
+    amounts = capacity.value or {}
+    errors = [] if amounts else capacity.required()
+    if set(amounts) != {"storage"}:
+        errors += capacity.showing(amounts or None).not_supported(["storage"])
+    for name, amount in amounts.items():
         if quantity.parse(amount).nanos <= 0:
-            errors.append(field_errors.invalid(key("spec.capacity", name), amount, "must be greater than zero"))
+            errors += capacity.entry(name).invalid("must be greater than zero")
     return errors
 
 
-def _attributes_class(spec: Object) -> Errors:
-    name, path = spec.get("volumeAttributesClassName"), child("spec", "volumeAttributesClassName")
-    if name is None:
+def _attributes_class(spec: Field) -> Errors:
+    name = spec["volumeAttributesClassName"]
+    if not name.is_set:
         return []
-    if not name:
-        errors = [field_errors.required(path, "an empty string is disallowed")]
-    else:
-        errors = [field_errors.invalid(path, name, text) for text in names.dns1123_subdomain(name)]
-    if spec.get("csi") is None:
-        errors.append(field_errors.required("spec.csi", "has to be specified when using volumeAttributesClassName"))
-    return errors
+    errors = name.text(names.dns1123_subdomain) if name else name.required("an empty string is disallowed")
+    return errors + ([] if spec["csi"].is_set else spec["csi"].required("has to be specified when using volumeAttributesClassName"))

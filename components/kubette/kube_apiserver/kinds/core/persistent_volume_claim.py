@@ -7,6 +7,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
 
 Errors = list[FieldError]
@@ -169,7 +170,7 @@ class PersistentVolumeClaimStrategy(Strategy):
         before, after = _requested(old), _requested(obj)
         if after < before and after <= quantity.parse(_capacity(old)):
             # A growth that failed may be taken back, as far as the volume has not grown.
-            errors.append(field_errors.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity"))
+            errors += Field(obj)["spec"]["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
         return errors + immutable((obj.get("spec") or {}).get("volumeMode"), (old.get("spec") or {}).get("volumeMode"), "volumeMode")
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import app_armor, container_validation, feature_fields, pod_defaults, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 # Since this release `metadata.generation` of pods counts (PodObservedGenerationTracking, on by default).
@@ -108,7 +109,7 @@ class PodStrategy(Strategy):
         spec = obj.get("spec") or {}
         errors = pod_validation.pod_spec(spec, "spec")
         if not spec.get("serviceAccountName"):
-            errors += _tokens_without_account(spec)
+            errors += _tokens_without_account(Field(obj)["spec"]["volumes"])
         errors += app_armor.validate(meta.annotations(obj), spec, "metadata.annotations", "spec")
         return errors + container_validation.untrimmed_images(spec, "spec")
 
@@ -125,25 +126,23 @@ class PodStrategy(Strategy):
         if new_spec == old_spec:
             return []
         errors: list[FieldError] = []
-        allowed = copy(new_spec)
+        spec, allowed = Field(obj)["spec"], copy(new_spec)
         for name in ("containers", "initContainers"):
             new_list, old_list = allowed.get(name) or [], old_spec.get(name) or []
             if len(new_list) != len(old_list):
-                text = "pod updates may not add or remove containers"
-                return [field_errors.forbidden(f"spec.{name}", text)]
+                return spec[name].forbidden("pod updates may not add or remove containers")
+            errors += [error for one in spec[name] if not one["image"] for error in one["image"].required()]
             for new_container, old_container in zip(new_list, old_list, strict=True):
-                if not new_container.get("image"):
-                    errors.append(field_errors.required(f"spec.{name}[{new_list.index(new_container)}].image"))
                 new_container["image"] = old_container.get("image")
-        if wrong := _deadline(new_spec, old_spec):
+        if wrong := _deadline(spec["activeDeadlineSeconds"], old_spec.get("activeDeadlineSeconds")):
             return errors + wrong
         restore(allowed, old_spec, "activeDeadlineSeconds")
-        errors += _tolerations_only_grow(new_spec.get("tolerations") or [], old_spec.get("tolerations") or [])
+        errors += _tolerations_only_grow(spec["tolerations"], old_spec.get("tolerations") or [])
         restore(allowed, old_spec, "tolerations")
         if (old_spec.get("terminationGracePeriodSeconds") or 0) < 0 and new_spec.get("terminationGracePeriodSeconds") == 1:
             restore(allowed, old_spec, "terminationGracePeriodSeconds")
         old_gates = [gate.get("name") for gate in old_spec.get("schedulingGates") or []]
-        errors += _gates_only_shrink(new_spec.get("schedulingGates") or [], old_gates)
+        errors += _gates_only_shrink(spec["schedulingGates"], old_gates)
         restore(allowed, old_spec, "schedulingGates")
         if old_gates:
             # While it is gated a pod may be made more demanding about its node.
@@ -197,48 +196,27 @@ class PodStrategy(Strategy):
         return row
 
 
-def _tokens_without_account(spec: Object) -> list[FieldError]:
+def _tokens_without_account(volumes: Field) -> list[FieldError]:
     """Projected tokens need an account; admission has set one by now if there is any."""
-    return [
-        field_errors.forbidden(
-            f"spec.volumes[{index}].projected.sources[{number}].serviceAccountToken", "must not be specified when serviceAccountName is not set"
-        )
-        for index, volume in enumerate(spec.get("volumes") or [])
-        for number, source in enumerate((volume.get("projected") or {}).get("sources") or [])
-        if source.get("serviceAccountToken") is not None
-    ]
+    tokens = (source["serviceAccountToken"] for volume in volumes for source in volume["projected"]["sources"])
+    return [error for token in tokens if token.is_set for error in token.forbidden("must not be specified when serviceAccountName is not set")]
 
 
-def _deadline(new: Object, old: Object) -> list[FieldError]:
-    wanted, current = new.get("activeDeadlineSeconds"), old.get("activeDeadlineSeconds")
-    if wanted is None:
-        return (
-            []
-            if current is None
-            else [field_errors.invalid("spec.activeDeadlineSeconds", None, "must not update from a positive integer to nil value")]
-        )
-    if not 0 <= wanted <= INT32_MAX:
-        return [field_errors.invalid("spec.activeDeadlineSeconds", wanted, names.between(0, INT32_MAX))]
-    if current is not None and current < wanted:
-        return [field_errors.invalid("spec.activeDeadlineSeconds", wanted, "must be less than or equal to previous value")]
-    return []
+def _deadline(wanted: Field, current: int | None) -> list[FieldError]:
+    if not wanted.is_set:
+        return [] if current is None else wanted.invalid("must not update from a positive integer to nil value")
+    if not 0 <= wanted.value <= INT32_MAX:
+        return wanted.invalid(names.between(0, INT32_MAX))
+    return wanted.invalid("must be less than or equal to previous value") if current is not None and current < wanted.value else []
 
 
-def _tolerations_only_grow(new: list[Any], old: list[Any]) -> list[FieldError]:
-    for toleration in old:
-        same_but_for_seconds = [
-            one for one in new if {**one, "tolerationSeconds": None} == {**toleration, "tolerationSeconds": None}
-        ]  # fmt: skip
-        if not same_but_for_seconds:
-            return [field_errors.forbidden("spec.tolerations", "existing toleration can not be modified except its tolerationSeconds")]
-    return []
+def _tolerations_only_grow(new: Field, old: list[Any]) -> list[FieldError]:
+    but_for_seconds = [{**one.value, "tolerationSeconds": None} for one in new]
+    if all({**toleration, "tolerationSeconds": None} in but_for_seconds for toleration in old):
+        return []
+    return new.forbidden("existing toleration can not be modified except its tolerationSeconds")
 
 
-def _gates_only_shrink(new: list[Any], old_names: list[Any]) -> list[FieldError]:
-    return [
-        field_errors.forbidden(
-            f"spec.schedulingGates[{index}].name", f"only deletion is allowed, but found new scheduling gate '{gate.get('name', '')}'"
-        )
-        for index, gate in enumerate(new)
-        if gate.get("name") not in old_names
-    ]
+def _gates_only_shrink(new: Field, old_names: list[Any]) -> list[FieldError]:
+    added = (gate["name"] for gate in new if gate["name"].value not in old_names)
+    return [error for name in added for error in name.forbidden(f"only deletion is allowed, but found new scheduling gate '{name.value or ''}'")]

@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps.replica_set import ReplicaSetStrategy
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
@@ -34,17 +34,13 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         spec.setdefault("replicas", 1)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = not_negative(spec.get("minReadySeconds"), "spec.minReadySeconds")
-        if not spec.get("selector"):
-            errors.append(field_errors.required("spec.selector"))
-        errors += not_negative(spec.get("replicas"), "spec.replicas")
-        template = spec.get("template")
-        if template is None:
-            return [*errors, field_errors.required("spec.template")]
-        errors += workload.unmatched(template, {"matchLabels": spec.get("selector") or {}}, "spec.template")
-        errors += pod_validation.pod_template(template, "spec.template")
-        return errors + workload.runs_for_ever(template, "spec.template", "ReplicationController")
+        spec = Field(obj)["spec"]
+        selector, template = spec["selector"], spec["template"]
+        errors = spec["minReadySeconds"].not_negative() + ([] if selector else selector.required()) + spec["replicas"].not_negative()
+        if not template.is_set:
+            return errors + template.required()
+        errors += workload.unmatched(template, {"matchLabels": selector.value or {}}) + template.check(pod_validation.pod_template)
+        return errors + workload.runs_for_ever(template, "ReplicationController")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return []

@@ -7,7 +7,8 @@ from kubette.apimachinery.field_errors import FieldError, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -55,15 +56,14 @@ class ResourceQuotaStrategy(Strategy):
             pod_defaults.round_up(cells.status(obj).get(name))
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        hard = spec.get("hard") or {}
-        errors = rules.struct(hard=_amounts)(spec, "spec")
-        if spec.get("scopeSelector") is not None:
-            errors += _selector(spec["scopeSelector"], set(hard))
-        return errors + _scopes(spec.get("scopes") or [], set(hard))
+        spec = Field(obj)["spec"]
+        hard = set(spec["hard"].value or ())
+        errors = spec["hard"].check(_amounts) + (_selector(spec, hard) if spec["scopeSelector"].is_set else [])
+        return errors + _scopes(spec["scopes"], hard)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("scopes"), (old.get("spec") or {}).get("scopes"), "spec.scopes")
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        return spec["scopes"].same_as(before["scopes"])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return rules.struct(hard=_amounts, used=_amounts)(obj.get("status"), "status")
@@ -88,38 +88,39 @@ def _amounts(amounts: Object | None, path: str) -> Errors:
     return errors
 
 
-def _scopes(scopes: list[str], hard: set[str]) -> Errors:
+def _scopes(scopes: Field, hard: set[str]) -> Errors:
     errors: Errors = []
-    for scope in dict.fromkeys(scopes):
+    for scope in dict.fromkeys(scopes.value or ()):
         if scope not in _SCOPES:
-            errors.append(field_errors.invalid("spec.scopes", scopes, "unsupported scope"))
+            errors += scopes.invalid("unsupported scope")
         elif not hard <= _SCOPES[scope]:
-            errors.append(field_errors.invalid("spec.scopes", scopes, _NOT_FOR_IT))
-    return errors + [field_errors.invalid("spec.scopes", scopes, "conflicting scopes") for pair in _CONFLICTS if pair <= set(scopes)]
+            errors += scopes.invalid(_NOT_FOR_IT)
+    return errors + _conflicts(scopes)
 
 
-def _selector(selector: Object, hard: set[str]) -> Errors:
+def _selector(spec: Field, hard: set[str]) -> Errors:
     errors: Errors = []
-    path, expressions = "spec.scopeSelector.matchExpressions", selector.get("matchExpressions") or []
+    expressions = spec["scopeSelector"]["matchExpressions"]
     # Printed with the names of Go's fields.
-    shown = [{"ScopeName": one.get("scopeName") or "", "Operator": one.get("operator") or "", "Values": one.get("values")} for one in expressions]
-    for expression in expressions:
-        scope, operator, values = expression.get("scopeName") or "", expression.get("operator") or "", expression.get("values") or []
-        if scope not in _SCOPES:
-            errors.append(field_errors.invalid(f"{path}.scopeName", scope, "unsupported scope"))
-        elif not hard <= _SCOPES[scope]:
-            errors.append(field_errors.invalid(path, field_errors.Struct(MatchExpressions=shown), _NOT_FOR_IT))
-        if scope in _SCOPES and scope not in _WITH_VALUES and operator != "Exists":
-            errors.append(field_errors.invalid(f"{path}.operator", operator, _EXISTS_TEXT))
-        if operator in ("In", "NotIn"):
-            if not values:
-                text = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector"
-                errors.append(field_errors.required(f"{path}.values", text))
-        elif operator in ("Exists", "DoesNotExist"):
-            if values:
-                text = "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector"
-                errors.append(field_errors.invalid(f"{path}.values", values, text))
+    shown = [
+        {"ScopeName": one["scopeName"].value or "", "Operator": one["operator"].value or "", "Values": one["values"].value} for one in expressions
+    ]
+    for expression in (one.named_as(expressions) for one in expressions):
+        scope, operator, values = expression["scopeName"].otherwise(""), expression["operator"].otherwise(""), expression["values"]
+        if scope.value not in _SCOPES:
+            errors += scope.invalid("unsupported scope")
+        elif not hard <= _SCOPES[scope.value]:
+            errors += expressions.showing(field_errors.Struct(MatchExpressions=shown)).invalid(_NOT_FOR_IT)
+        if scope.value in _SCOPES and scope.value not in _WITH_VALUES and operator.value != "Exists":
+            errors += operator.invalid(_EXISTS_TEXT)
+        if operator.value in ("In", "NotIn"):
+            errors += [] if values else values.required("must be at least one value when `operator` is 'In' or 'NotIn' for scope selector")
+        elif operator.value in ("Exists", "DoesNotExist"):
+            errors += values.invalid("must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector") if values else []
         else:
-            errors.append(field_errors.invalid(f"{path}.operator", operator, "not a valid selector operator"))
-    given = {one.get("scopeName") for one in expressions}
-    return errors + [field_errors.invalid("spec.scopes", sorted(given), "conflicting scopes") for pair in _CONFLICTS if pair <= given]
+            errors += operator.invalid("not a valid selector operator")
+    return errors + _conflicts(spec["scopes"].showing(sorted({one["scopeName"].value or "" for one in expressions})))
+
+
+def _conflicts(scopes: Field) -> Errors:
+    return [error for pair in _CONFLICTS if pair <= set(scopes.value or ()) for error in scopes.invalid("conflicting scopes")]

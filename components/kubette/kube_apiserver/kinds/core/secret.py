@@ -8,6 +8,7 @@ from kubette.apimachinery import field_errors, go_values, meta, names
 from kubette.apimachinery.field_errors import FieldError, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, immutable_data
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -69,7 +70,7 @@ class SecretStrategy(Strategy):
             problem = _json_problem(base64.b64decode(data[name]))
             errors += [field_errors.invalid(key("data", name), "<secret contents redacted>", problem)] if problem else []
         if kind == _SERVICE_ACCOUNT_TOKEN and not meta.annotations(obj).get(_SERVICE_ACCOUNT_NAME):
-            errors.append(field_errors.required(key("metadata.annotations", _SERVICE_ACCOUNT_NAME)))
+            errors += Field(obj)["metadata"]["annotations"].entry(_SERVICE_ACCOUNT_NAME).required()
         if kind == "kubernetes.io/basic-auth" and not ("username" in data or "password" in data):
             errors += [field_errors.required("data[username]"), field_errors.required("data[password]")]
         return errors

@@ -2,12 +2,13 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -72,13 +73,14 @@ class ServiceStrategy(Strategy):
         return service_validation.warnings(obj)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new, former = obj.get("spec") or {}, old.get("spec") or {}
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
         errors: Errors = []
-        if "ExternalName" not in (new.get("type"), former.get("type")) and former.get("clusterIP"):
-            if new.get("clusterIP") != former["clusterIP"] and (new.get("clusterIP") == "None" or field_checks.is_ip(new.get("clusterIP"))):
-                errors.append(field_errors.invalid("spec.clusterIPs[0]", new.get("clusterIPs") or [], "may not change once set"))
-        if former.get("type") == new.get("type") == "LoadBalancer" and new.get("loadBalancerClass") != former.get("loadBalancerClass"):
-            errors.append(field_errors.invalid("spec.loadBalancerClass", new.get("loadBalancerClass"), "may not change once set"))
+        types, address = (spec["type"].value, before["type"].value), spec["clusterIP"].value
+        if "ExternalName" not in types and before["clusterIP"] and address != before["clusterIP"].value:
+            if address == "None" or field_checks.is_ip(address):
+                errors += spec["clusterIPs"].otherwise([]).named_as(spec["clusterIPs"][0]).invalid("may not change once set")
+        if types == ("LoadBalancer", "LoadBalancer") and spec["loadBalancerClass"] != before["loadBalancerClass"]:
+            errors += spec["loadBalancerClass"].invalid("may not change once set")
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> Errors:

@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -25,28 +26,17 @@ class FlowSchemaStrategy(Strategy):
         spec["matchingPrecedence"] = spec.get("matchingPrecedence") or _DEFAULT_PRECEDENCE
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        precedence, errors = spec.get("matchingPrecedence") or 0, []
-        if precedence <= 0:
-            errors.append(field_errors.invalid("spec.matchingPrecedence", precedence, "must be a positive value"))
-        if precedence > _PRECEDENCE_MAX:
-            errors.append(field_errors.invalid("spec.matchingPrecedence", precedence, f"must not be greater than {_PRECEDENCE_MAX}"))
-        if precedence == 1 and meta.name(obj) != "exempt":
-            text = "only the schema named 'exempt' may have matchingPrecedence 1"
-            errors.append(field_errors.invalid("spec.matchingPrecedence", precedence, text))
-        method = spec.get("distinguisherMethod")
-        if method is not None and method.get("type") not in ("ByNamespace", "ByUser"):
-            shown = {"Type": method.get("type") or ""}
-            errors.append(field_errors.not_supported("spec.distinguisherMethod.type", shown, ("ByNamespace", "ByUser")))
-        level = (spec.get("priorityLevelConfiguration") or {}).get("name") or ""
-        where = "spec.priorityLevelConfiguration.name"
-        if level:
-            errors += [field_errors.invalid(where, level, text) for text in names.dns1123_subdomain(level)]
-        else:
-            errors.append(field_errors.required(where, "must reference a priority level"))
-        for index, rule in enumerate(spec.get("rules") or []):
-            errors += _rule(rule, child("spec.rules", index))
-        return errors
+        spec = Field(obj)["spec"]
+        precedence, method, level = spec["matchingPrecedence"].otherwise(0), spec["distinguisherMethod"], spec["priorityLevelConfiguration"]["name"]
+        errors = precedence.invalid("must be a positive value") if precedence.value <= 0 else []
+        if precedence.value > _PRECEDENCE_MAX:
+            errors += precedence.invalid(f"must not be greater than {_PRECEDENCE_MAX}")
+        if precedence.value == 1 and meta.name(obj) != "exempt":
+            errors += precedence.invalid("only the schema named 'exempt' may have matchingPrecedence 1")
+        if method.is_set and method["type"].value not in ("ByNamespace", "ByUser"):
+            errors += method["type"].showing({"Type": method["type"].value or ""}).not_supported(("ByNamespace", "ByUser"))
+        errors += level.text(names.dns1123_subdomain) if level else level.required("must reference a priority level")
+        return errors + [error for rule in spec["rules"] for error in rule.check(_rule)]
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return conditions.STATUS(obj.get("status"), "status")

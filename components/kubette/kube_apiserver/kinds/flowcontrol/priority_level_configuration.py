@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -33,20 +34,17 @@ class PriorityLevelConfigurationStrategy(Strategy):
             spec["exempt"].setdefault("lendablePercent", 0)
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        kind, limited, exempt = spec.get("type") or "", spec.get("limited"), spec.get("exempt")
-        if (meta.name(obj) == "exempt") != (kind == "Exempt") and kind in ("Exempt", "Limited"):
-            text = "must be 'Exempt' if and only if `name` is 'exempt'"
-            return [field_errors.invalid("spec.type", kind, text)]
-        if kind == "Exempt":
-            errors = [] if limited is None else [field_errors.forbidden("spec.limited", "must be nil if the type is not Limited")]
-            return errors + (_shares(exempt, "spec.exempt") if exempt is not None else [])
-        if kind != "Limited":
-            return [field_errors.not_supported("spec.type", kind, ("Exempt", "Limited"))]
-        errors = [] if exempt is None else [field_errors.forbidden("spec.exempt", "must be nil if the type is Limited")]
-        if limited is None:
-            return [*errors, field_errors.required("spec.limited", "must not be empty when type is Limited")]
-        return errors + _limited(limited, "spec.limited")
+        spec = Field(obj)["spec"]
+        kind, limited, exempt = spec["type"].otherwise(""), spec["limited"], spec["exempt"]
+        if wrong := kind.one_of("Exempt", "Limited"):
+            return wrong
+        if (meta.name(obj) == "exempt") != (kind.value == "Exempt"):
+            return kind.invalid("must be 'Exempt' if and only if `name` is 'exempt'")
+        if kind.value == "Exempt":
+            errors = limited.forbidden("must be nil if the type is not Limited") if limited.is_set else []
+            return errors + (exempt.check(_shares) if exempt.is_set else [])
+        errors = exempt.forbidden("must be nil if the type is Limited") if exempt.is_set else []
+        return errors + (limited.check(_limited) if limited.is_set else limited.required("must not be empty when type is Limited"))
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return conditions.STATUS(obj.get("status"), "status")

@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -23,35 +24,21 @@ class IngressStrategy(Strategy):
         return [f"annotation \"{_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        if not spec.get("rules") and spec.get("defaultBackend") is None:
-            errors.append(field_errors.invalid("spec", spec.get("rules"), "either `defaultBackend` or `rules` must be specified"))
-        if spec.get("defaultBackend") is not None:
-            errors += _backend(spec["defaultBackend"], "spec.defaultBackend")
-        for index, rule in enumerate(spec.get("rules") or []):
-            where = child("spec.rules", index)
-            host = rule.get("host")
-            if host:
-                if field_checks.is_ip(host):
-                    errors.append(field_errors.invalid(child(where, "host"), host, "must be a DNS name, not an IP address"))
-                check = names.wildcard_subdomain if "*" in host else names.dns1123_subdomain
-                errors += [field_errors.invalid(child(where, "host"), host, text) for text in check(host)]
-            if rule.get("http") is not None:
-                errors += _http_paths(rule["http"].get("paths") or [], child(where, "http.paths"))
-        for index, tls in enumerate(spec.get("tls") or []):
-            for number, host in enumerate(tls.get("hosts") or []):
-                check = names.wildcard_subdomain if "*" in host else names.dns1123_subdomain
-                at = child(child(child("spec.tls", index), "hosts"), number)
-                errors += [field_errors.invalid(at, host, text) for text in check(host)]
-            secret = tls.get("secretName") or ""
-            if secret:
-                at = child(child("spec.tls", index), "secretName")
-                errors += [field_errors.invalid(at, secret, text) for text in names.dns1123_subdomain(secret)]
-        name = spec.get("ingressClassName")
-        if name is not None:
-            errors += [field_errors.invalid("spec.ingressClassName", name, text) for text in names.dns1123_subdomain(name)]
-        return errors
+        spec = Field(obj)["spec"]
+        backend, class_name = spec["defaultBackend"], spec["ingressClassName"]
+        errors = backend.check(_backend) if backend.is_set else []
+        if not spec["rules"] and not backend.is_set:
+            errors += spec["rules"].named_as(spec).invalid("either `defaultBackend` or `rules` must be specified")
+        for rule in spec["rules"]:
+            if host := rule["host"]:
+                errors += host.invalid("must be a DNS name, not an IP address") if field_checks.is_ip(host.value) else []
+                errors += host.text(_host_problems)
+            if rule["http"].is_set:
+                errors += rule["http"]["paths"].otherwise([]).check(_http_paths)
+        for tls in spec["tls"]:
+            errors += [error for host in tls["hosts"] for error in host.text(_host_problems)]
+            errors += tls["secretName"].text(names.dns1123_subdomain) if tls["secretName"] else []
+        return errors + (class_name.text(names.dns1123_subdomain) if class_name.is_set else [])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return load_balancer.OF_INGRESS(obj.get("status"), "status")
@@ -65,6 +52,10 @@ class IngressStrategy(Strategy):
             shown += f" + {len(rules) - 3} more..."
         ports = "80, 443" if spec.get("tls") else "80"
         return [cells.name(obj), spec.get("ingressClassName") or "<none>", shown, cells.load_balancer(obj), ports, cells.age(obj, now)]
+
+
+def _host_problems(host: str) -> list[str]:
+    return names.wildcard_subdomain(host) if "*" in host else names.dns1123_subdomain(host)
 
 
 def _http_paths(paths: list[Object], where: str) -> Errors:

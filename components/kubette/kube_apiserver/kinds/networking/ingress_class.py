@@ -6,7 +6,8 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 _CONTROLLER_LENGTH_MAX = 250
@@ -22,15 +23,15 @@ class IngressClassStrategy(Strategy):
             parameters.setdefault("scope", "Cluster")
 
     def validate_spec(self, obj: Object) -> Errors:
-        controller, parameters = (obj.get("spec") or {}).get("controller") or "", (obj.get("spec") or {}).get("parameters")
-        errors: Errors = []
-        if len(controller) > _CONTROLLER_LENGTH_MAX:
-            errors.append(field_errors.too_long("spec.controller", _CONTROLLER_LENGTH_MAX))
-        errors += field_checks.domain_prefixed_path(controller, "spec.controller")
-        return errors + (_class_parameters(parameters, "spec.parameters") if parameters is not None else [])
+        spec = Field(obj)["spec"]
+        controller, parameters = spec["controller"].otherwise(""), spec["parameters"]
+        errors = [field_errors.too_long(controller.path, _CONTROLLER_LENGTH_MAX)] if len(controller.value) > _CONTROLLER_LENGTH_MAX else []
+        errors += controller.check(field_checks.domain_prefixed_path)
+        return errors + (parameters.check(_class_parameters) if parameters.is_set else [])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("controller", ""), (old.get("spec") or {}).get("controller", ""), "spec.controller")
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        return spec["controller"].otherwise("").same_as(before["controller"].otherwise(""))
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         return self.validate_transition(obj, old) + self.validate_spec(obj)

@@ -3,11 +3,12 @@
 import ipaddress
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery import names
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -25,19 +26,16 @@ class IPAddressStrategy(Strategy):
     printer_columns = cells.columns("Name", "ParentRef")
 
     def validate_spec(self, obj: Object) -> Errors:
-        parent = (obj.get("spec") or {}).get("parentRef")
-        if parent is None:
-            return [field_errors.required("spec.parentRef")]
-        group, namespace = parent.get("group") or "", parent.get("namespace") or ""
-        errors: Errors = []
-        if group:
-            errors += [field_errors.invalid("spec.parentRef.group", group, text) for text in names.dns1123_subdomain(group)]
-        for name in ("resource", "name"):
-            errors += field_checks.segment(parent.get(name), child("spec.parentRef", name))
-        return errors + (field_checks.segment(namespace, "spec.parentRef.namespace") if namespace else [])
+        parent = Field(obj)["spec"]["parentRef"]
+        if not parent.is_set:
+            return parent.required()
+        errors = parent["group"].text(names.dns1123_subdomain) if parent["group"] else []
+        errors += parent["resource"].check(field_checks.segment) + parent["name"].check(field_checks.segment)
+        return errors + (parent["namespace"].check(field_checks.segment) if parent["namespace"] else [])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("parentRef"), (old.get("spec") or {}).get("parentRef"), "spec.parentRef")
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        return spec["parentRef"].same_as(before["parentRef"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         parent = cells.spec(obj).get("parentRef") or {}

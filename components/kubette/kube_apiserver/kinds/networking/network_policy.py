@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -26,19 +27,13 @@ class NetworkPolicyStrategy(Strategy):
             spec["policyTypes"] = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors = object_meta.label_selector(spec.get("podSelector"), "spec.podSelector")
+        spec = Field(obj)["spec"]
+        errors = spec["podSelector"].check(object_meta.label_selector)
         for direction, peers in (("ingress", "from"), ("egress", "to")):
-            for index, rule in enumerate(spec.get(direction) or []):
-                where = child(child("spec", direction), index)
-                for number, port in enumerate(rule.get("ports") or []):
-                    errors += _policy_port(port, child(child(where, "ports"), number))
-                for number, peer in enumerate(rule.get(peers) or []):
-                    errors += _policy_peer(peer, child(child(where, peers), number))
-        for index, kind in enumerate(spec.get("policyTypes") or []):
-            if kind not in ("Egress", "Ingress"):
-                errors.append(field_errors.not_supported(child("spec.policyTypes", index), kind, ("Ingress", "Egress")))
-        return errors
+            for rule in spec[direction]:
+                errors += [error for port in rule["ports"] for error in port.check(_policy_port)]
+                errors += [error for peer in rule[peers] for error in peer.check(_policy_peer)]
+        return errors + [error for kind in spec["policyTypes"] for error in kind.one_of("Ingress", "Egress")]
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         texts = []

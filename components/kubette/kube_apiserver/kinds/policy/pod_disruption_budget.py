@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, object_meta
+from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -24,23 +24,13 @@ class PodDisruptionBudgetStrategy(Strategy):
     printer_columns = cells.columns("Name", "Min Available", "Max Unavailable", "Allowed Disruptions#", "Age")
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:
-            errors.append(field_errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set"))
-        for name in ("minAvailable", "maxUnavailable"):
-            value = spec.get(name)
-            if isinstance(value, int):
-                errors += not_negative(value, f"spec.{name}")
-            elif isinstance(value, str):
-                problems = names.percent(value)
-                errors += [field_errors.invalid(f"spec.{name}", value, text) for text in problems]
-                if not problems and int(value[:-1]) > 100:
-                    errors.append(field_errors.invalid(f"spec.{name}", value, "must not be greater than 100%"))
-        policy = spec.get("unhealthyPodEvictionPolicy")
-        if policy is not None and policy not in ("AlwaysAllow", "IfHealthyBudget"):
-            errors.append(field_errors.not_supported("spec.unhealthyPodEvictionPolicy", policy, ("AlwaysAllow", "IfHealthyBudget")))
-        return errors + object_meta.label_selector(spec.get("selector"), "spec.selector")
+        spec = Field(obj)["spec"]
+        bounds = [one for one in (spec["minAvailable"], spec["maxUnavailable"]) if one.is_set]
+        errors = spec.invalid("minAvailable and maxUnavailable cannot be both set") if len(bounds) == 2 else []
+        for bound in bounds:
+            errors += bound.check(workload.int_or_percent) + bound.check(workload.at_most_all)
+        errors += spec["unhealthyPodEvictionPolicy"].if_set_one_of("AlwaysAllow", "IfHealthyBudget")
+        return errors + spec["selector"].check(object_meta.label_selector)
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return _STATUS(obj.get("status"), "status")

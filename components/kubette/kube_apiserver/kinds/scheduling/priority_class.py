@@ -7,6 +7,7 @@ from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -31,7 +32,7 @@ class PriorityClassStrategy(Strategy):
                     + name
                     + " is not a known system priority class"
                 )
-                return [field_errors.forbidden("metadata.name", text)]
+                return Field(obj)["metadata"]["name"].forbidden(text)
         elif value > HIGHEST_USER_DEFINABLE_PRIORITY:
             text = f"maximum allowed value of a user defined priority is {HIGHEST_USER_DEFINABLE_PRIORITY}"
             return [field_errors.forbidden("value", text)]

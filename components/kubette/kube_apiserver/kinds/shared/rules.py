@@ -1,7 +1,7 @@
 """Pure: validation that follows a pattern is declared, and the walk carries the path.
 
     POOL = struct(name=required(SUBDOMAIN), generation=at_least(0, "must not be negative"))
-    POOL(spec.get("pool"), "spec.pool")
+    Field(obj)["spec"]["pool"].check(POOL)
 
 A rule is any function from a value and its path to errors. An absent field comes as None, and is read as Go's zero value unless it is `optional`.
 """

@@ -4,11 +4,12 @@ import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
@@ -56,42 +57,36 @@ def is_zero(value: Any) -> bool:
 # --- selector and template --------------------------------------------------------------------------------------------
 
 
-def selected_template(spec: Object, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector") -> Errors:
+def selected_template(spec: Field, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector") -> Errors:
     """What is wrong with the selector (required, not empty) and with the template of the pods that it has to match.
 
     `kind` is what upstream calls it in its texts (`deployment`, `ReplicaSet`); `template` where pods get more than the object's own says.
     """
-    selector = spec.get("selector")
-    if selector is None:
-        errors = [field_errors.required("spec.selector")]
+    selector = spec["selector"]
+    if not selector.is_set:
+        errors = selector.required()
     else:
-        errors = object_meta.label_selector(selector, "spec.selector")
+        errors = selector.check(object_meta.label_selector)
         is_valid = not errors
-        if not selector.get("matchLabels") and not selector.get("matchExpressions"):
-            errors.append(field_errors.invalid("spec.selector", selector, f"empty selector is invalid for {kind}"))
+        if not selector["matchLabels"] and not selector["matchExpressions"]:
+            errors += selector.invalid(f"empty selector is invalid for {kind}")
         if not is_valid:
-            return [*errors, field_errors.invalid("spec.selector", selector, no_selector)]
-    template = template if template is not None else spec.get("template") or {}
-    return errors + unmatched(template, selector, "spec.template") + pod_validation.pod_template(template, "spec.template")
+            return errors + selector.invalid(no_selector)
+    pods = spec["template"] if template is None else spec["template"].showing(template)
+    return errors + unmatched(pods, selector.value) + pods.check_struct(pod_validation.pod_template)
 
 
-def unmatched(template: Object, selector: Object | None, path: str) -> Errors:
+def unmatched(template: Field, selector: Object | None) -> Errors:
     """A valid selector has to match the labels of the template."""
-    labels = (template.get("metadata") or {}).get("labels")
-    if selectors.from_label_selector(selector).matches(labels):
-        return []
-    return [field_errors.invalid(child(path, "metadata.labels"), labels, "`selector` does not match template `labels`")]
+    labels = template["metadata"]["labels"]
+    return [] if selectors.from_label_selector(selector).matches(labels.value) else labels.invalid("`selector` does not match template `labels`")
 
 
-def runs_for_ever(template: Object, path: str, kind: str) -> Errors:
+def runs_for_ever(template: Field, kind: str) -> Errors:
     """Pods of a template that are replaced when they end: they restart always, and have no deadline."""
-    spec = template.get("spec") or {}
-    errors: Errors = []
-    if spec.get("restartPolicy") != "Always":
-        errors.append(field_errors.not_supported(child(path, "spec.restartPolicy"), spec.get("restartPolicy") or "", ["Always"]))
-    if spec.get("activeDeadlineSeconds") is not None:
-        errors.append(field_errors.forbidden(child(path, "spec.activeDeadlineSeconds"), f"activeDeadlineSeconds in {kind} is not Supported"))
-    return errors
+    deadline = template["spec"]["activeDeadlineSeconds"]
+    errors = template["spec"]["restartPolicy"].otherwise("").one_of("Always")
+    return errors + (deadline.forbidden(f"activeDeadlineSeconds in {kind} is not Supported") if deadline.is_set else [])
 
 
 class WorkloadStrategy(Strategy):
@@ -120,12 +115,12 @@ class WorkloadStrategy(Strategy):
         return pod_warnings.template_warnings(template.get("spec") or {}, "spec.template.spec", annotations)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable((obj.get("spec") or {}).get("selector"), (old.get("spec") or {}).get("selector"), "spec.selector")
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        return spec["selector"].same_as(before["selector"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status = obj.get("status") or {}
-        errors = type(self).status_rule(status, "status")
-        count, before = status.get("collisionCount"), (old.get("status") or {}).get("collisionCount")
-        if before is not None and (count is None or count < before):  # names of revisions that were taken would be tried again
-            errors.append(field_errors.invalid(child("status", "collisionCount"), count or 0, "cannot be decremented"))
+        status, before = Field(obj)["status"], Field(old)["status"]["collisionCount"]
+        errors, count = status.check(self.status_rule), status["collisionCount"]
+        if before.is_set and (not count.is_set or count.value < before.value):  # names of revisions that were taken would be tried again
+            errors += count.otherwise(0).invalid("cannot be decremented")
         return errors

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 _TOKEN_LIFE_S_MIN = 600
@@ -33,28 +33,22 @@ class CSIDriverStrategy(Strategy):
             spec["volumeLifecycleModes"] = ["Persistent"]
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec = obj.get("spec") or {}
-        errors: Errors = []
-        policy = spec.get("fsGroupPolicy")
-        if policy not in ("File", "None", "ReadWriteOnceWithFSType"):
-            errors.append(field_errors.not_supported("spec.fsGroupPolicy", policy, ("File", "None", "ReadWriteOnceWithFSType")))
-        audiences: list[str] = []
-        for index, request in enumerate(spec.get("tokenRequests") or []):
-            where, audience, seconds = child("spec.tokenRequests", index), request.get("audience") or "", request.get("expirationSeconds")
-            if audience in audiences:
-                errors.append(field_errors.duplicate(child(where, "audience"), audience))
-            audiences.append(audience)
-            if seconds is not None and seconds < _TOKEN_LIFE_S_MIN:
-                text = "may not specify a duration less than 10 minutes"
-                errors.append(field_errors.invalid(child(where, "expirationSeconds"), seconds, text))
-        for mode in spec.get("volumeLifecycleModes") or []:
-            if mode not in ("Persistent", "Ephemeral"):
-                errors.append(field_errors.not_supported("spec.volumeLifecycleModes", mode, ("Persistent", "Ephemeral")))
-        return errors
+        spec = Field(obj)["spec"]
+        errors, audiences = spec["fsGroupPolicy"].one_of("File", "None", "ReadWriteOnceWithFSType"), set()
+        for request in spec["tokenRequests"]:
+            audience, seconds = request["audience"].otherwise(""), request["expirationSeconds"]
+            if audience.value in audiences:
+                errors += audience.duplicate()
+            audiences.add(audience.value)
+            if seconds.is_set and seconds.value < _TOKEN_LIFE_S_MIN:
+                errors += seconds.invalid("may not specify a duration less than 10 minutes")
+        modes = spec["volumeLifecycleModes"]
+        return errors + [error for mode in modes for error in mode.named_as(modes).one_of("Persistent", "Ephemeral")]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        paths = {"attachRequired": "spec.attachedRequired", "volumeLifecycleModes": "spec.volumeLifecycleModes"}  # upstream's spelling
-        return [error for name, path in paths.items() for error in immutable(obj["spec"][name], old["spec"].get(name), path)]
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        errors = spec["attachRequired"].named_as(spec["attachedRequired"]).same_as(before["attachRequired"])
+        return errors + spec["volumeLifecycleModes"].same_as(before["volumeLifecycleModes"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -3,10 +3,10 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -21,21 +21,19 @@ class CSINodeStrategy(Strategy):
     def validate_spec(self, obj: Object) -> Errors:
         errors: Errors = []
         seen: set[str] = set()
-        for index, driver in enumerate((obj.get("spec") or {}).get("drivers") or []):
-            where, name, node = child("spec.drivers", index), driver.get("name") or "", driver.get("nodeID") or ""
-            errors += volume_sources.csi_driver(name, child(where, "name"))
+        for driver in Field(obj)["spec"]["drivers"]:
+            name, node, keys = driver["name"].otherwise(""), driver["nodeID"], driver["topologyKeys"].value or []
+            errors += name.check(volume_sources.csi_driver)
             if not node:
-                errors.append(field_errors.required(child(where, "nodeID")))
-            elif len(node) > _NODE_ID_LENGTH_MAX:
-                errors.append(field_errors.invalid(child(where, "nodeID"), node, f"must be {_NODE_ID_LENGTH_MAX} characters or less"))
-            count = (driver.get("allocatable") or {}).get("count")
-            errors += field_checks.not_negative(count, child(where, "allocatable.count"))
-            keys = driver.get("topologyKeys") or []
-            errors += [field_errors.duplicate(where, one) for number, one in enumerate(keys) if one in keys[:number]]
-            errors += [field_errors.invalid(where, one, text) for one in keys for text in names.qualified_name(one)]
-            if name in seen:
-                errors.append(field_errors.duplicate(child(where, "name"), name))
-            seen.add(name)
+                errors += node.required()
+            elif len(node.value) > _NODE_ID_LENGTH_MAX:
+                errors += node.invalid(f"must be {_NODE_ID_LENGTH_MAX} characters or less")
+            errors += driver["allocatable"]["count"].not_negative()
+            errors += [error for number, one in enumerate(keys) if one in keys[:number] for error in driver.showing(one).duplicate()]
+            errors += [error for one in keys for error in driver.showing(one).text(names.qualified_name)]
+            if name.value in seen:
+                errors += name.duplicate()
+            seen.add(name.value)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
@@ -43,7 +41,7 @@ class CSINodeStrategy(Strategy):
         before = {driver.get("name"): driver for driver in cells.spec(old).get("drivers") or ()}
         free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
         changed = [one for one in cells.spec(obj).get("drivers") or () if one | free != before.get(one.get("name"), one) | free]
-        return [field_errors.invalid("spec.drivers", driver, field_errors.IMMUTABLE) for driver in changed]
+        return [error for driver in changed for error in Field(obj)["spec"]["drivers"].showing(driver).invalid(field_errors.IMMUTABLE)]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), len(cells.spec(obj).get("drivers") or []), cells.age(obj, now)]

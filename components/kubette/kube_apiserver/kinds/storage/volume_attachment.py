@@ -8,6 +8,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
 
 Errors = list[FieldError]
@@ -37,20 +38,19 @@ class VolumeAttachmentStrategy(Strategy):
 
     def validate(self, obj: Object) -> Errors:
         """Names are looked at more closely in what is new."""
-        spec = obj.get("spec") or {}
-        errors = super().validate(obj) + volume_sources.csi_driver(spec.get("attacher", ""), "spec.attacher")
-        return errors + rules.struct(source=rules.struct(persistentVolumeName=rules.optional(rules.SUBDOMAIN)))(spec, "spec")
+        spec = Field(obj)["spec"]
+        errors = super().validate(obj) + spec["attacher"].otherwise("").check(volume_sources.csi_driver)
+        return errors + spec["source"]["persistentVolumeName"].check(rules.optional(rules.SUBDOMAIN))
 
     def validate_spec(self, obj: Object) -> Errors:
-        spec: dict[str, Any] = obj.get("spec") or {}
-        errors = [] if spec.get("attacher") else [field_errors.required("spec.attacher")]
-        source, node = spec.get("source") or {}, spec.get("nodeName") or ""
-        volume, where = source.get("persistentVolumeName"), "spec.source.persistentVolumeName"
-        if (volume is None) == (source.get("inlineVolumeSpec") is None):
-            errors.append(field_errors.required("spec.source", "must specify exactly one of inlineVolumeSpec and persistentVolumeName"))
-        elif volume == "":
-            errors.append(field_errors.required(where, "must specify non empty persistentVolumeName"))
-        return errors + [field_errors.invalid("spec.nodeName", node, text) for text in names.dns1123_subdomain(node)]
+        spec = Field(obj)["spec"]
+        source, volume = spec["source"], spec["source"]["persistentVolumeName"]
+        errors = [] if spec["attacher"] else spec["attacher"].required()
+        if volume.is_set == source["inlineVolumeSpec"].is_set:
+            errors += source.required("must specify exactly one of inlineVolumeSpec and persistentVolumeName")
+        elif volume.value == "":
+            errors += volume.required("must specify non empty persistentVolumeName")
+        return errors + spec["nodeName"].text(names.dns1123_subdomain)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return immutable(obj.get("spec"), old.get("spec"), "spec")

@@ -1,0 +1,92 @@
+"""Pure: a value of an object together with the path that has led to it, for rules that are decisions. An error made of it cannot name another field.
+
+    spec = Field(obj)["spec"]
+    errors = spec["replicas"].not_negative() + spec["template"].check(pod_template)
+
+Patterns are declared with `rules`, which `check` takes too. Below what is absent all is absent. Methods that refuse return lists, as rules do.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import field_errors
+from kubette.apimachinery.field_errors import FieldError, child
+
+Errors = list[FieldError]
+
+
+@dataclass(slots=True)
+class Field:
+    value: Any
+    path: str = ""
+
+    def __getitem__(self, name: str | int) -> "Field":
+        if isinstance(name, int):
+            return Field(self.value[name] if name < len(self.value or ()) else None, child(self.path, name))
+        return Field(self.value.get(name) if self.value else None, child(self.path, name))
+
+    def __iter__(self) -> Iterator["Field"]:
+        return (Field(item, child(self.path, index)) for index, item in enumerate(self.value or ()))
+
+    def __bool__(self) -> bool:
+        """Neither absent nor empty."""
+        return bool(self.value)
+
+    @property
+    def is_set(self) -> bool:
+        return self.value is not None
+
+    def entry(self, key: str) -> "Field":
+        """Of a map."""
+        return Field((self.value or {}).get(key), field_errors.key(self.path, key))
+
+    def otherwise(self, zero: Any) -> "Field":
+        """With Go's zero value in the place of nothing."""
+        return self if self.is_set else Field(zero, self.path)
+
+    def showing(self, value: Any) -> "Field":
+        """For an error that prints another value than the field's."""
+        return Field(value, self.path)
+
+    def named_as(self, other: "Field") -> "Field":
+        """For an error that upstream tells under another name than the field's."""
+        return Field(self.value, other.path)
+
+    def invalid(self, why: str) -> Errors:
+        return [field_errors.invalid(self.path, self.value, why)]
+
+    def required(self, why: str = "") -> Errors:
+        return [field_errors.required(self.path, why)]
+
+    def forbidden(self, why: str) -> Errors:
+        return [field_errors.forbidden(self.path, why)]
+
+    def duplicate(self) -> Errors:
+        return [field_errors.duplicate(self.path, self.value)]
+
+    def not_supported(self, supported: Iterable[str]) -> Errors:
+        return [field_errors.not_supported(self.path, self.value, supported)]
+
+    def check(self, rule: Callable[..., Errors], *more: Any, **named: Any) -> Errors:
+        return rule(self.value, self.path, *more, **named)
+
+    def check_struct(self, rule: Callable[..., Errors], *more: Any, **named: Any) -> Errors:
+        """One that is absent is empty."""
+        return self.otherwise({}).check(rule, *more, **named)
+
+    def one_of(self, *supported: str) -> Errors:
+        return [] if self.value in supported else self.not_supported(supported)
+
+    def if_set_one_of(self, *supported: str) -> Errors:
+        return self.one_of(*supported) if self.is_set else []
+
+    def text(self, problems: Callable[[str], list[str]]) -> Errors:
+        """A format of `apimachinery.names`."""
+        return [field_errors.invalid(self.path, self.value or "", problem) for problem in problems(self.value or "")]
+
+    def not_negative(self) -> Errors:
+        return self.invalid("must be greater than or equal to 0") if (self.value or 0) < 0 else []
+
+    def same_as(self, old: "Field") -> Errors:
+        return [] if self.value == old.value else self.invalid(field_errors.IMMUTABLE)
