@@ -5,16 +5,24 @@ Arguments are not changed; results share unchanged parts with them, so treat bot
 
 from typing import Any
 
+import orjson
+
 from kubette.apimachinery import go_values
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.validation import copy
 
 # Upstream's limit on operations of one JSON patch (--max-json-patch-operations).
 JSON_PATCH_OPERATIONS_MAX = 10_000
+# And on what its `copy` operations add together: forty of them can double a kilobyte to a petabyte.
+JSON_PATCH_COPY_BYTES_MAX = 3 * 1024 * 1024
 
 
 class PatchError(ValueError):
     """The patch does not apply; the message is upstream's."""
+
+
+class PatchTooLarge(PatchError):
+    """It has too many operations."""
 
 
 # --- JSON patch -------------------------------------------------------------------------------------------------------
@@ -25,7 +33,7 @@ def check_operations(operations: Any) -> None:
     if not isinstance(operations, list):
         raise PatchError(f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type []handlers.jsonPatchOp")
     if len(operations) > JSON_PATCH_OPERATIONS_MAX:
-        raise PatchError(f"The allowed maximum operations in a JSON patch is {JSON_PATCH_OPERATIONS_MAX}, got {len(operations)}")
+        raise PatchTooLarge(f"The allowed maximum operations in a JSON patch is {JSON_PATCH_OPERATIONS_MAX}, got {len(operations)}")
     for operation in operations:
         if not isinstance(operation, dict):
             raise PatchError(f"json: cannot unmarshal {go_values.kind(operation)} into Go value of type handlers.jsonPatchOp")
@@ -37,9 +45,21 @@ def check_operations(operations: Any) -> None:
 def json_patch(doc: dict[str, Any], operations: list[dict[str, Any]]) -> dict[str, Any]:
     """RFC 6902, for operations that `check_operations` has let pass. Raises PatchError when one does not apply or a test fails."""
     out: dict[str, Any] = copy(doc)
+    copied = 0
     for operation in operations:
+        if operation.get("op") == "copy":
+            copied += _size(_get(out, str(operation.get("from")), "copy"))
+            if copied > JSON_PATCH_COPY_BYTES_MAX:
+                raise PatchError(f"Unable to complete the copy, the accumulated size increase of copy is {copied}, exceeding the limit")
         out = _operate(out, operation)
     return out
+
+
+def _size(value: Any) -> int:
+    try:
+        return len(orjson.dumps(value))
+    except orjson.JSONEncodeError:
+        raise PatchError("exceeded max depth") from None
 
 
 def _operate(doc: Any, operation: dict[str, Any]) -> Any:

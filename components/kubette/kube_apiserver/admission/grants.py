@@ -6,10 +6,10 @@ Counterparts upstream: pkg/registry/rbac (policybased storage) and plugin/pkg/ad
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from kubette.api import policy_rules
 from kubette.api.kinds import Kind
 from kubette.apimachinery import meta
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
-from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.rbac import Rbac
 
@@ -52,10 +52,10 @@ class EscalationCheck(Plugin):
                 return
             wanted = await self._rbac.role_rules(reference, attrs.namespace)
         owned = await self._rbac.rules_of(attrs.user, attrs.namespace)
-        missing = rbac_rules.uncovered(owned, wanted)
+        missing = policy_rules.uncovered(owned, wanted)
         if missing:
             groups = " ".join(f'"{g}"' for g in attrs.user.groups)
-            lines = "\n".join(sorted(rbac_rules.describe(rule) for rule in missing))
+            lines = "\n".join(sorted(policy_rules.describe(rule) for rule in missing))
             reason = f'user "{attrs.user.name}" (groups=[{groups}]) is attempting to grant RBAC permissions not currently held:\n{lines}'
             raise forbidden(attrs, reason)
 

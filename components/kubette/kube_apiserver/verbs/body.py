@@ -14,7 +14,8 @@ from kubette.kube_apiserver.verbs import verbatim
 Object = dict[str, Any]
 
 SHOWN_BYTES_MAX = 30  # of a body that is no object
-FREE_DEPTH_MAX = 100  # every walk along a value is recursive, and the encoder ends at 255
+FREE_DEPTH_MAX = 100  # every walk along a value is recursive
+_ENCODER_DEPTH_MAX = 255
 SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # how upstream's table of kinds calls itself
 
 
@@ -121,13 +122,24 @@ def conform(
 
 
 def check_depth(call: Call, document: Object | list[Any]) -> None:
-    """For the kinds whose schemas do not limit how deep they are. Raises BadRequest."""
+    """No schema limits how deep an object is: each has managed fields, some have free ones. Raises BadRequest."""
     kind = call.resource.kind
-    if kind.is_custom or kind.group == "apiextensions.k8s.io":
+    if _may_be_deep(document):
         for name, part in document.items() if isinstance(document, dict) else [("", document)]:
             # Managed fields repeat the object a few levels further down.
             if _depth(part) > FREE_DEPTH_MAX + (10 if name == "metadata" else 0):
                 raise status.bad_request(f"exceeded max depth: a {kind.kind} may be nested {FREE_DEPTH_MAX} levels deep")
+
+
+def _may_be_deep(document: Any) -> bool:
+    """Asks the encoder, which is many times faster than a walk: whether it ends in this document when it begins far down."""
+    for _ in range(_ENCODER_DEPTH_MAX - FREE_DEPTH_MAX):
+        document = [document]
+    try:
+        codec.encode(document)
+    except TypeError:
+        return True
+    return False
 
 
 def _depth(value: Any) -> int:

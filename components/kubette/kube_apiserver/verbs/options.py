@@ -1,6 +1,7 @@
 """Pure: the query parameters of every verb, checked as upstream's validation of ListOptions, PatchOptions … does."""
 
 import base64
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -14,15 +15,17 @@ FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = 128
 EXACT, NOT_OLDER_THAN = "Exact", "NotOlderThan"
 CONTINUE_VERSION = "meta.k8s.io/v1"
+_DIGITS_MAX = 100  # Python refuses to read thousands
 
 
 def resource_version(text: str, watching: bool = True) -> int:
     """0 for an empty one. Raises BadRequest with the text of upstream's ParseResourceVersion."""
     if not text:
         return 0
-    if not text.isdigit() or int(text) >= 1 << 63:
+    is_number = text.isascii() and text.isdigit()
+    if not is_number or len(text) > _DIGITS_MAX or int(text) >= 1 << 63:
         # Wordy, but this is what clients see.
-        detail = f'strconv.ParseUint: parsing "{text}": invalid syntax' if not text.isdigit() else "value out of range"
+        detail = f'strconv.ParseUint: parsing "{text}": invalid syntax' if not is_number else "value out of range"
         prefix = "" if watching else "invalid resource version: "
         raise status.bad_request(f"{prefix}resourceVersion: Invalid value: {field_errors.show(text)}: {detail}")
     return int(text)
@@ -33,10 +36,11 @@ def integer(query: Mapping[str, str], name: str) -> int:
     text = query.get(name, "")
     if not text:
         return 0
-    try:
-        return int(text)
-    except ValueError:
-        raise status.bad_request(f'strconv.ParseInt: parsing "{text}": invalid syntax') from None
+    if not re.fullmatch(r"[-+]?[0-9]+", text):
+        raise status.bad_request(f'strconv.ParseInt: parsing "{text}": invalid syntax')
+    if len(text) > _DIGITS_MAX or not -(1 << 63) <= int(text) < 1 << 63:
+        raise status.bad_request(f'strconv.ParseInt: parsing "{text}": value out of range')
+    return int(text)
 
 
 @dataclass(frozen=True, slots=True)

@@ -88,6 +88,8 @@ async def read(call: Call, field_validation: str) -> Change:
             patch.check_operations(document)
         elif not isinstance(document, dict):
             raise codec.CodecError(f"json: cannot unmarshal {go_values.kind(document)} into Go value of type {DECODERS_TYPE[patch_type]}")
+    except patch.PatchTooLarge as error:
+        raise status.request_entity_too_large(str(error)) from None
     except (codec.CodecError, patch.PatchError) as error:
         raise status.bad_request(f"{prefix}{error}") from None
     body.check_depth(call, document)
