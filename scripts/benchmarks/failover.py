@@ -165,24 +165,31 @@ class Killer:
         yield fault.time
         await asyncio.to_thread(fault.heal)
 
-    async def prepare(self) -> None:
-        """Leases of five seconds, and pods that have to outlive every kill."""
+    async def start_bystanders(self) -> None:
+        """Pods that have to outlive every kill."""
+
+        async def are_ready() -> bool:
+            await asyncio.sleep(0.5)
+            await self._api.apply(resources.SERVICES, hurt_cluster.service("bystander", "bystander"))
+            made = await self._api.apply(resources.DEPLOYMENTS, hurt_cluster.deployment("bystander", BYSTANDERS))
+            return bool(made["status"].get("readyReplicas") == BYSTANDERS)
+
+        await until(are_ready, "pods run on the worker")
+
+    async def shorten_leases(self) -> None:
         for machine, manager in itertools.product(self._site.servers, MANAGERS):
             path = self._site.place.machine_root(machine) / f"etc/kubernetes/manifests/{manager}.yaml"
             line = "    - --leader-elect=true\n"
             path.write_text(path.read_text().replace(line, line + "".join(f"    - {flag}\n" for flag in LEASE_FLAGS)))
-        await until(lambda: self._api.apply(resources.DEPLOYMENTS, hurt_cluster.deployment("bystander", BYSTANDERS)), "a Deployment is taken")
-        await until(lambda: self._api.apply(resources.SERVICES, hurt_cluster.service("bystander", "bystander")), "a Service is taken")
 
-        async def is_prepared() -> bool:
+        async def are_short() -> bool:
             await asyncio.sleep(0.5)
             leases = [await self._api.get(resources.LEASES, "kube-system", manager) for manager in MANAGERS]
             pods, _ = await self._api.list_all(resources.PODS, "kube-system", label_selector=f"component in ({','.join(MANAGERS)})")
             anew = [pod for pod in pods if LEASE_FLAGS[0] in pod["spec"]["containers"][0]["command"] and pod["status"].get("phase") == "Running"]
-            has_leases = all(lease["spec"].get("leaseDurationSeconds") == 5 for lease in leases)
-            return has_leases and len(anew) == len(MANAGERS) * len(self._site.servers) and len(self.bystanders()) == BYSTANDERS
+            return all(lease["spec"].get("leaseDurationSeconds") == 5 for lease in leases) and len(anew) == len(MANAGERS) * len(self._site.servers)
 
-        await until(is_prepared, "the managers run with short leases")
+        await until(are_short, "the managers run with leases of 5 s, which a machine with much other work lets them lose")
 
     def bystanders(self) -> set[tuple[int, int]]:
         found = processes.running(self._site.place, {name: pid for name, (_, pid) in self._site.machines().items()})
@@ -197,7 +204,9 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
             times: dict[str, list[float]] = {kind: [] for kind in only}
             async with rest.Client(where.balanced, timeout_s=5.0) as api:
                 killer, failure = Killer(where, api), ""
-                await killer.prepare()
+                await killer.start_bystanders()
+                if "manager" in only:
+                    await killer.shorten_leases()
                 before, began = killer.bystanders(), time.monotonic()
                 try:
                     for turn in itertools.takewhile(lambda _: not stop.is_set() and time.monotonic() - began < limit_s, range(kills)):
