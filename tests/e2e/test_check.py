@@ -1,0 +1,65 @@
+"""`kubette check` on a whole cluster, and the measurements that are made with it."""
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.kubectl import Kubectl
+from kubette.cli.chaos.api import Chaos
+from kubette.machines import layout
+
+BENCH = Path(__file__).parents[2] / "scripts" / "bench"
+
+
+def test_a_cluster_keeps_its_promises_and_its_saved_history_says_the_same(cluster: Cluster, tmp_path: Path) -> None:
+    said = cluster("check", "--for=1s", "--settle=90s", f"--save={tmp_path}/history", timeout_s=300)
+    assert "no violation of 11 promises" in said
+    assert "not checked" not in said
+    again = subprocess.run([cluster.program, "check", tmp_path / "history"], capture_output=True, text=True, check=True)
+    assert again.stdout == said
+    assert "Active" not in cluster.kubectl("get", "namespaces", "--selector=app.kubernetes.io/managed-by=kubette-check")
+
+
+def pod(node: str) -> dict[str, Any]:
+    spec = {"nodeName": node, "terminationGracePeriodSeconds": 0, "containers": [{"name": "web", "image": "nginx"}]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "twin", "labels": {"app": "twin"}}, "spec": spec}
+
+
+@pytest.mark.style("kubeadm")
+def test_a_node_that_has_stopped_listening_has_a_twin_an_orphan_and_old_rules(cluster: Cluster, kubectl: Kubectl) -> None:
+    kubectl.apply(pod("node01"))
+    kubectl.wait("condition=Ready", "pod/twin")
+    chaos = Chaos(layout.Layout(cluster.home / cluster.name))
+    with chaos.pause("kubelet", machine="node01"), chaos.pause("kube-proxy", machine="node01"):
+        kubectl("delete", "pod/twin", "--force", "--grace-period=0")
+        kubectl.apply(pod("node02"))
+        kubectl("expose", "pod/twin", "--port=80")
+        kubectl.wait("condition=Ready", "pod/twin")
+        eventually(lambda: kubectl.jsonpath("{.items[*].endpoints[*].conditions.ready}", "endpointslices"), lambda ready: ready == "true")
+        done = cluster.run("check", "--for=100ms", "--settle=1s", "--output=json")
+    assert done.returncode == 1, done.stdout + done.stderr
+    found = {each["id"]: "\n".join(one["what"] for one in each["violations"]) for each in json.loads(done.stdout)["promises"]}
+    assert f"container web of pod {kubectl.namespace}/twin runs twice" in found["twins"]
+    assert "/twin runs on node01, where the API has no such pod" in found["orphans"]
+    assert re.search(r"node01 leads tcp \S+:80 of Service \S+/twin astray", found["rules"])
+    assert Path(done.stderr.rpartition("The whole history: ")[2].strip()).is_file()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize(
+    ("which", "rows"),
+    [("failover", ("etcd's leader killed", "API server killed", "leading manager", "machine of etcd's leader")), ("soak", ("etcd", "all"))],
+)
+def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: tuple[str, ...]) -> None:
+    done = subprocess.run([sys.executable, BENCH, which, "--quick"], capture_output=True, text=True, check=False)
+    for row in rows:
+        assert re.search(rf"^\| {row}[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
+    assert "no violation of 11 promises" in done.stdout
