@@ -62,6 +62,10 @@ def leader(ha: Cluster, on: str = "controlplane") -> str:
     return eventually(named, what="a leader")[0]
 
 
+def term(ha: Cluster) -> int:
+    return int(max(status["raftTerm"] for status in eventually(lambda: statuses(ha, "controlplane")).values()))
+
+
 def server_addresses(ha: Cluster) -> list[str]:
     """The API servers behind the service `kubernetes`."""
     return sorted(ha.kubectl.jsonpath("{.subsets[*].addresses[*].ip}", "endpoints", "kubernetes").split())
@@ -199,3 +203,32 @@ def test_one_of_three_paused_is_out_of_the_way_and_comes_back(ha: Cluster) -> No
         ha("machine", "resume", victim)
         eventually(lambda: is_whole(ha), timeout_s=60, what="the machine is back")
     assert writer.lost() == set()
+
+
+def test_the_leader_is_killed_one_is_cut_off_and_its_disk_is_full_and_writes_go_on(ha: Cluster) -> None:
+    with Writer(ha.kubeconfig, "chaos") as writer:
+        before = term(ha)
+        ha("chaos", "kill", "etcd", "--leader")
+        eventually(lambda: term(ha), lambda now: now > before, what="an election")
+        writer.goes_on()
+        ha("chaos", "heal")
+        ha("chaos", "partition", "cp1", "/", "cp2,cp3")
+        assert ha.run("ssh", "controlplane", "--", *ETCDCTL, "--command-timeout=1s", "get", "health").returncode != 0
+        ha("chaos", "heal")
+        ha.on("controlplane", *ETCDCTL, "get", "health")
+        ha("chaos", "disk", "cp1", "full")
+        eventually(lambda: ha.on("controlplane", "cat /var/log/pods/*etcd*/etcd/*").lower(), lambda log: "no space left on device" in log)
+        writer.goes_on()
+        ha("chaos", "heal")
+    assert writer.lost() == set()
+    eventually(lambda: is_whole(ha), timeout_s=120)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_no_acknowledged_write_is_lost_in_a_storm(ha: Cluster) -> None:
+    with Writer(ha.kubeconfig, "storm") as writer:
+        assert "faults hit and are healed" in ha("chaos", "storm", "--seed", "7", "--for", "10m", timeout_s=1500)
+        writer.goes_on()
+    assert writer.lost() == set()
+    eventually(lambda: is_whole(ha), timeout_s=120)

@@ -177,6 +177,26 @@ def test_a_machine_is_killed_and_started(mine: Cluster) -> None:
     eventually(restarts, lambda counts: counts == {1})
 
 
+def test_a_normal_start_has_nothing_that_makes_faults(mine: Cluster) -> None:
+    assert not (mine.home / mine.name / "chaos").exists()
+    assert not [line for line in processes() if line.startswith(("kubette: chaos", "kubette: disk"))]
+    assert "tracer" not in mine.on("controlplane", "ls", "/run/kubette")
+    assert all("TracerPid:\t0\n" in Path(f"/proc/{machine['pid']}/status").read_text() for machine in mine.status()["machines"])
+
+
+def test_faults_need_no_rights(mine: Cluster) -> None:
+    """They are left in force: the next test's `down` ends them, and their keeper."""
+    assert "the leader, ended by SIGKILL" in mine("chaos", "kill", "etcd", "--leader")
+    mine("chaos", "heal")
+    mine("chaos", "partition", "w1", "/", "w2")
+    assert mine.run("ssh", "node01", "--", "curl", "-sk", "-m", "0.3", "https://192.168.56.13:10250").returncode == 28
+    assert "the median took" in mine("chaos", "link", "cp1", "/", "w2", "--delay=10ms")
+    mine("chaos", "disk", "w1", "full", "--path=/root")
+    assert "No space left on device" in mine.refused("node01", "echo some > /root/file")
+    mine("chaos", "disk", "w2", "cut", "--path=/etc/hostname", "--bytes=2")
+    assert mine.on("node02", "cat", "/etc/hostname") == "node0"
+
+
 def test_all_machines_are_rebooted(mine: Cluster) -> None:
     def objects() -> dict[str, str]:
         listed = mine.kubectl("get", "nodes,deployments,replicasets,pods,services,configmaps,secrets", "-A", "-o", "json")
@@ -187,6 +207,7 @@ def test_all_machines_are_rebooted(mine: Cluster) -> None:
     assert processes() == []
     mine.up()
     assert objects() == before
+    assert (mine("chaos", "list"), mine.on("node02", "cat", "/etc/hostname")) == ("No faults in force.\n", "node02\n")
     mine.kubectl("rollout", "status", "deployment/web", "--timeout=60s", timeout_s=70)
 
 

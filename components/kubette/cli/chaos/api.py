@@ -171,10 +171,13 @@ class Chaos:
         return list(self._call("Inject", words=list(words)))
 
     def heal(self, ids: Iterable[int] | None = None) -> list[Record]:
-        """These faults, or all. When none is left it returns once the components that ran before them serve again."""
+        """These faults, or all; answers the lines of their healing. When none is left it returns once the components that ran before them serve again."""
         if ids is None and not journal.path(self.place).exists() and self.place.is_running():
             return []  # a cluster that never had a fault gets no keeper
-        return list(self._call("Heal", ids=None if ids is None else list(ids)))
+        wanted = [record["id"] for record in self.in_force()] if ids is None else list(ids)
+        self._call("Heal", ids=wanted)
+        # From the journal, for some may have ended by themselves.
+        return [record for record in journal.read(self.place) if record["event"] == journal.HEALED and record["id"] in wanted]
 
     def leader(self, component: str = names.ETCD) -> str:
         """The machine on which etcd, kube-controller-manager or kube-scheduler leads."""

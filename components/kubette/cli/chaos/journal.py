@@ -11,10 +11,12 @@ from typing import Any
 
 from kubette.cli.chaos import targets
 from kubette.machines import client, layout
+from kubette.stdx import files
 
 Record = dict[str, Any]
 HIT, HEALED = "hit", "healed"
 KEEPER_END_TIMEOUT_S = 10.0
+BYTES_MAX = 8 << 20  # some ten thousand faults
 
 
 def folder(place: layout.Layout) -> Path:
@@ -40,6 +42,17 @@ def read(place: layout.Layout) -> list[Record]:
         if isinstance(record, dict) and {"id", "event"} <= record.keys():
             records.append(record)
     return records
+
+
+def append(place: layout.Layout, record: Record) -> None:
+    with path(place).open("a") as file:
+        file.write(json.dumps(record) + "\n")
+
+
+def shorten(place: layout.Layout) -> None:
+    """One that is too long loses its older half."""
+    if path(place).exists() and path(place).stat().st_size > BYTES_MAX:
+        files.write_atomic(path(place), path(place).read_bytes()[-BYTES_MAX // 2 :].partition(b"\n")[2])
 
 
 def boot_of(supervisor_pid: int) -> str:

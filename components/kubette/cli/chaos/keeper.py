@@ -85,14 +85,18 @@ class Keeper:
         with connection, connection.makefile("rb") as lines:
             try:
                 asked = json.loads(lines.readline(REQUEST_BYTES_MAX))
-                answer = {"result": self._methods[asked["method"]](**asked["params"])}
+                answer: dict[str, Any] = {"result": self._methods[asked["method"]](**asked["params"])}
             except _TOLD as error:
                 answer = {"error": _cause(error)}
             except Exception as error:
                 traceback.print_exception(error)
                 answer = {"error": f"the keeper of faults failed: {error!r}; see {log_of(self._site.place)}"}
-            with contextlib.suppress(OSError):
+            try:
                 connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
+            except OSError:  # Ctrl-C: nobody knows of the fault, so nobody would heal it
+                if "result" in answer and asked["method"] == "Inject":
+                    with contextlib.suppress(*_TOLD):
+                        self._heal([record["id"] for record in answer["result"]])
 
     def _make(self, asked: request.Request) -> Fault:
         is_power = asked.verb in process_faults.Power.SWITCHES and aiming.is_machine(self._site, asked)
@@ -103,6 +107,9 @@ class Keeper:
         asked = request.parse(words)
         if asked.verb == "resume":
             return self._heal(self._paused(asked))
+        for earlier in list(self._in_force.values()):
+            if how := earlier.fault.ended():
+                self._undo(earlier, how)
         fault = self._make(asked)
         try:
             fault.aim()
@@ -132,8 +139,10 @@ class Keeper:
                 "boot": self._boot,
                 "memo": fault.memo,
             }
+            if not self._in_force:
+                journal.shorten(self._site.place)
             self._in_force[self._last_id] = held = InForce(fault, dict(record), threading.Lock())
-            self._write(record)
+            journal.append(self._site.place, record)
         if asked.verb == "restart":
             return [record, *self._heal([record["id"]])]
         threading.Thread(target=self._attend, args=(held,), daemon=True).start()
@@ -167,9 +176,9 @@ class Keeper:
         except _TOLD as error:
             print(f"fault {held.record['id']}: {_cause(error)}", file=sys.stderr, flush=True)
 
-    def _heal(self, ids: Iterable[int] | None = None) -> list[Record]:
-        """These, or all. When none is left, the cluster is as it was before the first: what ran then serves again."""
-        wanted = sorted(self._in_force if ids is None else ids, reverse=True)
+    def _heal(self, ids: Iterable[int]) -> list[Record]:
+        """When no fault is left, the cluster is as it was before the first: what ran then serves again."""
+        wanted = sorted(ids, reverse=True)
         if unknown := [number for number in wanted if not 0 < number <= self._last_id]:
             raise names.ChaosError(f"there is no fault {unknown[0]}; kubette chaos list shows those in force")
         chosen = [held for number in wanted if (held := self._in_force.get(number))]
@@ -201,11 +210,7 @@ class Keeper:
         with self._lock:
             if self._in_force.pop(held.record["id"], None):
                 held.record.update(time=SYSTEM_CLOCK.wall(), event=journal.HEALED, proof=proof, memo={})
-                self._write(held.record)
-
-    def _write(self, record: Record) -> None:
-        with journal.path(self._site.place).open("a") as file:
-            file.write(json.dumps(record) + "\n")
+                journal.append(self._site.place, held.record)
 
     def heal_leftovers(self) -> None:
         """Of a keeper that was killed."""

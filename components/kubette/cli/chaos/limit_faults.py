@@ -135,4 +135,4 @@ class Limit(Fault):
                 if soft == self.request.descriptors:  # one that is not known has inherited it
                     resource.prlimit(each.pid, resource.RLIMIT_NOFILE, (min(before.get(str(each.pid), max(before.values())), hard), hard))
         kills = len(self._killed) if self._warden else 0
-        return f"{self.component} has no limit" + (f"; kills for memory: {kills}" if self.request.memory else "")
+        return "the limit is lifted" + (f"; kills for memory: {kills}" if self.request.memory else "")

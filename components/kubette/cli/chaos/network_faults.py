@@ -21,7 +21,6 @@ PROOF_TIMEOUT_S = 30.0
 BURST_PAUSE_S = 0.005
 _ENTERING, _SENT_BY_SWITCH = nft.PREROUTING, nft.OUTPUT  # a bridge's hooks have the same numbers
 _SAID = {"loss": "lost", "reorder": "overtaken", "duplicate": "doubled", "corrupt": "corrupted", "reset": "answered by resets"}
-_numbers = itertools.count(1)
 
 
 class NetworkFault(Fault):
@@ -31,8 +30,8 @@ class NetworkFault(Fault):
         routes = gateway.get("routes", {})
         self.left = sides.addresses(cluster, routes, self.machines, self.peers)
         self.right = sides.addresses(cluster, routes, self.peers, self.machines)
-        ends = {name: probes.End(name, pid, cluster.machine(name).address) for name, pid in self.site.powered().items()}
-        ends[names.GATEWAY] = probes.End(names.GATEWAY, self._switch_pid(), spec.SWITCH_ADDRESS)
+        ends = {name: probes.End(name, targets.network_of(pid), cluster.machine(name).address) for name, pid in self.site.powered().items()}
+        ends[names.GATEWAY] = probes.End(names.GATEWAY, self.site.switch(), spec.SWITCH_ADDRESS)
         left, right = ([ends[name] for name in side if name in ends][:PROBED_MAX] for side in (self.machines, self.peers))
         if not left or not right:
             raise names.ChaosError(f"{', '.join(self.peers if left else self.machines)} has no power")
@@ -41,15 +40,10 @@ class NetworkFault(Fault):
         self.open_before = probes.open_ways(self.ways, ARRIVAL_TIMEOUT_S)
         if not self.open_before:
             raise names.ChaosError("nothing gets through there as it is")
-        self.memo["number"] = next(_numbers)
-
-    def _switch_pid(self) -> int:
-        if not (gateway := targets.wait_for(self.site.gateway, PROOF_TIMEOUT_S)):
-            raise names.ChaosError("the cluster's gateway does not run")
-        return gateway[0].pid
+        self.memo["number"] = random.getrandbits(24)  # in the names of its table and its cable
 
     def in_switch(self, work: Callable[[], T]) -> T:
-        return targets.in_network_of(self._switch_pid(), work)
+        return targets.in_network(self.site.switch(), work)
 
     def _table(self) -> nft.Batch:
         return nft.Batch(f"kubette-chaos-{self.memo['number']}", nft.BRIDGE)
@@ -94,17 +88,12 @@ class Partition(NetworkFault):
 
 class Link(NetworkFault):
     _wire: wire.Wire | None = None
-    _carried: list["Link"] = []  # a packet is taken by one wire only
-    _lock = threading.Lock()
 
     def hit(self) -> str:
         self._directions = sides.directions(self.left, self.right, self.request.one_way)
-        with self._lock:
-            if other := next((each for each in self._carried if sides.overlap(each._directions, self._directions)), None):
-                raise names.ChaosError(
-                    f"the link of {','.join(other.machines)} and {','.join(other.peers)} is bad already; one command can have several effects"
-                )
-            self._carried.append(self)
+        self.site.links[self.memo["number"]] = self._directions
+        if any(number != self.memo["number"] and sides.overlap(other, self._directions) for number, other in list(self.site.links.items())):
+            raise names.ChaosError("that link is bad already; one command can have several effects")
         sender, receiver = next(way for way in self.ways if f"{way[0].name} to {way[1].name}" in self.open_before)
         with contextlib.ExitStack() as stack:
             is_reset = stack.enter_context(probes.connection(sender, receiver, PROOF_TIMEOUT_S)) if self.request.reset else None
@@ -142,9 +131,8 @@ class Link(NetworkFault):
         return f"of {probe.sent} probes from {probe.way} " + ", ".join([*said, *(["one met a reset"] if link.reset else [])])
 
     def undo(self) -> str:
-        with self._lock, contextlib.suppress(ValueError):
-            self._carried.remove(self)
         said = super().undo()
+        self.site.links.pop(self.memo["number"], None)
         if self._wire is not None:
             self._carrier.join()
             counts = self._wire.counts

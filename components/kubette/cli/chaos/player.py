@@ -50,12 +50,10 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
     held: dict[int, tuple[int, float]] = {}  # by step: the fault's id, and when its time is up
 
     def heal(indexes: Sequence[int]) -> None:
-        ids = [held[index][0] for index in indexes]
-        chaos.heal(ids)
+        records = chaos.heal([held[index][0] for index in indexes])
         for index in indexes:
             del held[index]
-        # From the journal, for some have ended by themselves.
-        tell([record for record in journal.read(chaos.place) if record["event"] == journal.HEALED and record["id"] in ids])
+        tell(records)
 
     try:
         for at_s, is_hit, indexes in plan.timeline(made):

@@ -19,14 +19,14 @@ _STAMP = struct.Struct("!Id")
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """A machine, or the gateway: a process in its network, and its address there."""
+    """A machine, or the gateway: its network namespace, and its address there."""
 
     name: str
-    pid: int
+    network: str
     address: str
 
     def open(self, kind: socket.SocketKind) -> socket.socket:
-        made = targets.in_network_of(self.pid, lambda: socket.socket(socket.AF_INET, kind))
+        made = targets.in_network(self.network, lambda: socket.socket(socket.AF_INET, kind))
         made.bind((self.address, 0))
         return made
 

@@ -44,7 +44,7 @@ def _ask(process: Process, url: str, context: ssl.SSLContext, body: str | None =
             connection.close()
 
     try:
-        return targets.in_network_of(process.pid, ask)
+        return targets.in_network(targets.network_of(process.pid), ask)
     except (OSError, http.client.HTTPException):
         return 0, b""
 
@@ -75,7 +75,7 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     for server in site.components(names.API_SERVER, [each.name for each in site.cluster.control_planes]):
         try:
             if not server.is_stopped:
-                return targets.in_network_of(server.pid, lambda: asyncio.run(get()))
+                return targets.in_network(targets.network_of(server.pid), lambda: asyncio.run(get()))
         except (OSError, ApiError, transport.TransportError, kubeconfig.KubeconfigError):
             continue
     return {}

@@ -1,6 +1,7 @@
 """What a fault can hit: the machines of a running cluster and their processes, seen from the host through /proc."""
 
 import concurrent.futures
+import contextlib
 import os
 import re
 import signal
@@ -10,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kubette.cli.chaos import names
+from kubette.cli.chaos import names, sides
 from kubette.machines import client, layout, namespaces, processes, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -109,11 +110,15 @@ def wait_for(condition: Callable[[], T], timeout_s: float) -> T:
     return answer
 
 
-def in_network_of(pid: int, work: Callable[[], T]) -> T:
-    """`work`, done by a thread in the network of that process; sockets that it opens stay there. For whoever is in the cluster's user namespace."""
+def network_of(pid: int) -> str:
+    return f"/proc/{pid}/ns/net"
+
+
+def in_network(path: str, work: Callable[[], T]) -> T:
+    """`work`, done by a thread in that network namespace; sockets that it opens stay there. For whoever is in the cluster's user namespace."""
 
     def entered() -> T:
-        with open(f"/proc/{pid}/ns/net", "rb") as network:
+        with open(path, "rb") as network:
             namespaces.setns(network.fileno(), namespaces.CLONE_NEWNET)
         return work()
 
@@ -127,6 +132,7 @@ class Site:
     def __init__(self, place: layout.Layout) -> None:
         self.place = place
         self.paused: set[int] = set()  # by faults: a limit of CPU must not continue them
+        self.links: dict[int, tuple[sides.Direction, ...]] = {}  # that are bad: two wires would each pass a packet on
 
     @property
     def cluster(self) -> spec.Cluster:
@@ -153,6 +159,14 @@ class Site:
         if status["state"] != "running":
             raise names.ChaosError(f'machine "{machine}" is {status["state"]}')
         return int(status["pid"])
+
+    def switch(self) -> str:
+        """Its network namespace, the only one that the supervisor holds open. Not the gateway's: a new gateway is in the host's network for a moment."""
+        for fd in Path(f"/proc/{self.call('Status')['pid']}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                if os.readlink(fd).startswith("net:["):
+                    return str(fd)
+        raise names.ChaosError("the cluster has no switch")
 
     def gateway(self) -> list[Process]:
         pid = self.call("Status")["gateway"]["pid"]

@@ -85,8 +85,8 @@ class Wire:
         self._mac_address = MAC_PREFIX + number.to_bytes(3)
         self.counts: collections.Counter[str] = collections.Counter()
         with network.open_netlink() as netlink:
-            netlink.link("add", ifname=f"wire{number}", kind="veth", peer=f"wireport{number}")
-            netlink.link("set", index=socket.if_nametoindex(f"wireport{number}"), master=socket.if_nametoindex(network.BRIDGE), state="up")
+            netlink.link("add", ifname=f"wire{number}", kind="veth", peer=f"plug{number}")
+            netlink.link("set", index=socket.if_nametoindex(f"plug{number}"), master=socket.if_nametoindex(network.BRIDGE), state="up")
             netlink.link("set", index=socket.if_nametoindex(f"wire{number}"), state="up")
         self._cable = _packet_socket()
         self._cable.bind((f"wire{number}", 0))
