@@ -60,6 +60,7 @@ def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(cluster: 
             chaos.partition("w2", "w1")
         (listed,) = json.loads(cluster("chaos", "list", "-o", "json"))
         assert (listed["id"], listed["machines"], listed["peers"]) == (fault.id, ["node01"], ["node02"])
+        assert "is in force: kubette chaos partition w1 / w2" in cluster("status")
     assert from_pod() == 0
     assert [line["event"] for line in journal.read(chaos.place)[-2:]] == ["hit", "healed"]
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.cli import common_flags, surroundings
+from kubette.cli.chaos import journal
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import client, image_users, layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -41,6 +42,8 @@ def run(options: Any) -> int:
     print(surroundings.network(cluster, status))
     for complaint in surroundings.complaints(status):
         print(complaint)
+    for fault in journal.in_force(place):
+        print(f"fault {fault['id']} is in force: {fault['command']}")
     if refusal := next((user.no_overlay for user in image_users.of(place) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0

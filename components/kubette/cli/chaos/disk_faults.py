@@ -86,7 +86,9 @@ class BadDisk(DiskFault):
         return f"the disk is well; calls that {'waited' if self.request.mode == 'slow' else 'failed'}: {counted or 'none but the probe'}"
 
     def ended(self) -> str:
-        return "" if self._tracer is None or self._tracer.poll() is None else "it ended with the machine's power"
+        if self._tracer is None or (code := self._tracer.poll()) is None:
+            return ""
+        return f"its tracer ended with status {code}" if code else "it ended with the machine's power"
 
 
 def written_bytes(fd: int) -> int:

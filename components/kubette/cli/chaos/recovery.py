@@ -21,7 +21,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 RETURN_TIMEOUT_S = 120.0
 BY_ITSELF_S = 0.5  # a container's first restart is immediate, and keeps the log of its predecessor
-HASTEN_AGAIN_S = 2.0
+HASTEN_AGAIN_S = 2.0  # at least; half as long as has been waited, for it costs a host that may be slow because it is busy
 COMMAND_TIMEOUT_S = 30.0
 
 
@@ -92,7 +92,8 @@ def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vai
     waiting = sorted(
         posts, key=lambda post: (names.COMPONENTS.index(post.name) if post.name in names.COMPONENTS else len(names.COMPONENTS), post.machine)
     )
-    hasten_at = {post: SYSTEM_CLOCK.monotonic() + (BY_ITSELF_S if post.container else 0.0) for post in waiting}
+    began = SYSTEM_CLOCK.monotonic()
+    hasten_at = {post: began + (BY_ITSELF_S if post.container else 0.0) for post in waiting}
     held: dict[Post, Process | None] = {}
 
     def look() -> bool:
@@ -105,7 +106,7 @@ def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vai
                 waiting.remove(post)
             elif SYSTEM_CLOCK.monotonic() >= hasten_at[post]:
                 _hasten(post, running[post.machine])
-                hasten_at[post] = SYSTEM_CLOCK.monotonic() + HASTEN_AGAIN_S
+                hasten_at[post] = SYSTEM_CLOCK.monotonic() + max(HASTEN_AGAIN_S, (SYSTEM_CLOCK.monotonic() - began) / 2)
         # In order: an API server is not asked before its etcd serves.
         while waiting and (process := held[waiting[0]]) and (not until_serving or questions.serves(process)):
             waiting.pop(0)
