@@ -30,7 +30,7 @@ def chaos(cluster: Cluster) -> Iterator[Chaos]:
 def start(kubectl: Kubectl, **nodes: str) -> dict[str, str]:
     """Web servers by name, on these nodes; answers their addresses."""
     for name, node in nodes.items():
-        spec = {"nodeName": node, "containers": [{"name": "web", "image": "nginx"}]}
+        spec = {"nodeName": node, "containers": [{"name": name, "image": "nginx"}]}
         kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
     for name in nodes:
         kubectl.wait("condition=Ready", f"pod/{name}")
@@ -87,13 +87,13 @@ def test_a_bad_link_delays_corrupts_and_resets_real_connections(cluster: Cluster
     assert curl(cluster, "node01", kubelet) == 0
 
 
-def test_a_container_is_back_at_each_healing_although_its_back_off_grows(kubectl: Kubectl, chaos: Chaos) -> None:
-    """Left to the kubelet, six kills would take five minutes."""
-    start(kubectl, web="node01")
-    for _ in range(6):
-        with chaos.kill("pod/web", namespace=kubectl.namespace) as fault:
+def test_healing_a_kill_takes_the_back_off_away_and_keeps_the_count(cluster: Cluster, kubectl: Kubectl, chaos: Chaos) -> None:
+    start(kubectl, victim="node01")
+    for _ in range(3):
+        with chaos.kill("pod/victim", namespace=kubectl.namespace) as fault:
             assert fault.machine == "node01"
-    eventually(lambda: kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "web"), lambda count: count == "6")
+    assert [line.count("Running") for line in cluster.on("node01", "crictl", "ps", "-a", "--name=victim").splitlines()[1:]] == [1]
+    eventually(lambda: kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "victim"), lambda count: count == "3")
 
 
 def state(cluster: Cluster, machine: str, program: str) -> str:
