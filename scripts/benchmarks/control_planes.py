@@ -15,6 +15,7 @@ from benchmarks import table
 from benchmarks.apiserver import Row
 from harness import apiserver, judges
 
+PROGRAMS = ("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
 UNLIMITED = ("--kube-api-qps=10000", "--kube-api-burst=10000")
 
 
@@ -51,9 +52,9 @@ def cpu_s(process: psutil.Process) -> float:
     return sum(process.cpu_times()[:2])
 
 
-def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]]) -> bool:
+def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]], needs: Sequence[str] = PROGRAMS) -> bool:
     """Prints the median of each row, ours beside upstream's; answers whether every bound holds."""
-    missing = judges.missing("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
+    missing = judges.missing(*needs)
     print(f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n", flush=True)
     seen: dict[Row, tuple[list[float], list[float]]] = defaultdict(lambda: ([], []))
     for is_real in (False,) if missing else (False, True):

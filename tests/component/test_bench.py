@@ -45,7 +45,16 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("kube-apiserver", "kube-scheduler", "kube-controller-manager")
-@pytest.mark.parametrize(("which", "title"), [("scheduler", "pods bound, 30 nodes"), ("scale", "20 nodes Ready")])
+@pytest.mark.parametrize(
+    ("which", "title"),
+    [
+        ("scheduler", "pods bound, 30 nodes"),
+        ("scale", "20 nodes Ready"),
+        ("overload", "heartbeat, p99"),
+        ("growth", "patch among 300 pods"),
+        pytest.param("node", "3 pods at once, all Running", marks=[pytest.mark.root, pytest.mark.needs("kubelet", "ctr", "runc")]),
+    ],
+)
 def test_control_planes_are_measured_side_by_side(which: str, title: str) -> None:
     done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500)
     assert re.search(rf"{title} +(\| [\d,.]+ \S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr

@@ -3,6 +3,7 @@
 `kubectl wait` and `kubectl get -w` are better where they can say it; this is for the rest (an answer over the network, a file, a process).
 """
 
+import os
 import subprocess
 import time
 from collections.abc import Callable
@@ -11,6 +12,7 @@ from typing import TypeVar
 T = TypeVar("T")
 INTERVAL_S = 0.1
 SHARE = 0.05  # of the time that was waited already: what takes long is looked at less often, since a look that starts processes slows down what it waits for
+REST = 2.0  # times the processor time of a look: a kubectl takes a tenth of a second, and who waits must not take a core from those who work
 
 
 def eventually(look: Callable[[], T], is_reached: Callable[[T], object] = bool, timeout_s: float = 60.0, what: str = "") -> T:
@@ -21,6 +23,7 @@ def eventually(look: Callable[[], T], is_reached: Callable[[T], object] = bool, 
     began = time.monotonic()
     while True:
         seen: object
+        used_s = _processor_s()
         try:
             seen = value = look()
             if is_reached(value):
@@ -30,4 +33,8 @@ def eventually(look: Callable[[], T], is_reached: Callable[[T], object] = bool, 
         waited_s = time.monotonic() - began
         if waited_s > timeout_s:
             raise AssertionError(f"not within {timeout_s:.0f} s: {what or is_reached}; last seen: {seen}")
-        time.sleep(max(INTERVAL_S, SHARE * waited_s))
+        time.sleep(max(INTERVAL_S, SHARE * waited_s, REST * (_processor_s() - used_s)))
+
+
+def _processor_s() -> float:
+    return sum(os.times()[:4])

@@ -1,0 +1,88 @@
+"""One worker twice: our kubelet on the embedded runtime, and upstream's kubelet on containerd and runc. The control plane is ours both times."""
+
+import asyncio
+import shutil
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import psutil
+import uvloop
+
+from benchmarks import control_planes
+from benchmarks.apiserver import TIMEOUT_S, Row
+from harness import apiserver, judges
+from harness.cluster import Cluster
+from kubette.client import kubeconfig, resources
+from kubette.client.rest import Client
+
+Object = dict[str, Any]
+
+NODE = "node01"
+SPEC = {"nodeName": NODE, "containers": [{"name": "main", "image": "busybox", "command": ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]}]}
+NODE_PROGRAMS = ("kubelet", "containerd")  # its shims too
+
+
+async def _until(api: Client, names: set[str], act: Callable[[str], Any], is_done: Callable[[str, Object], bool]) -> float:
+    """Seconds from `act` on each pod until a watch has shown all done."""
+    version = (await api.list(resources.PODS, limit=1))["metadata"]["resourceVersion"]
+    changes, left = api.watch(resources.PODS, "default", resource_version=version, bookmarks=False), set(names)
+    async with asyncio.timeout(TIMEOUT_S), changes:
+        began = time.monotonic()
+        await asyncio.gather(*map(act, names))
+        async for kind, pod in changes:
+            left -= {pod["metadata"]["name"]} if is_done(kind, pod) else set()
+            if not left:
+                return time.monotonic() - began
+    raise SystemExit(f"the watch ended before that of {', '.join(left)}")
+
+
+async def _start(api: Client, *names: str) -> float:
+    def create(name: str) -> Any:
+        return api.create(resources.PODS, "default", {"metadata": {"name": name}, "spec": SPEC})
+
+    return await _until(api, set(names), create, lambda _, pod: pod["status"].get("phase") == "Running")
+
+
+async def _remove(api: Client, name: str) -> float:
+    return await _until(api, {name}, lambda name: api.delete(resources.PODS, "default", name), lambda kind, _: kind == "DELETED")
+
+
+async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> list[tuple[Row, float]]:
+    figures = []
+    async with Client(kubeconfig.from_file(str(cluster.kubeconfig))) as api:
+        await _start(api, "pulls-the-image")
+        for _ in range(rounds):
+            figures.append((Row("one pod, from creation to Running", "s"), await _start(api, "single")))
+            figures.append((Row("one pod, from deletion until it is gone", "s"), await _remove(api, "single")))
+        figures.append((Row(f"{many} pods at once, all Running", "s"), await _start(api, *(f"many-{number}" for number in range(many)))))
+    init = psutil.Process(next(machine["pid"] for machine in cluster.status()["machines"] if machine["name"] == NODE))
+    await asyncio.sleep(idle_s / 2)
+    parts = [each for each in init.children() if each.name().startswith(NODE_PROGRAMS)]
+    before_s = sum(map(control_planes.cpu_s, parts))
+    await asyncio.sleep(idle_s)
+    return [
+        *figures,
+        (Row("kubelet and runtime with them, % of a core", "%"), 100 * (sum(map(control_planes.cpu_s, parts)) - before_s) / idle_s),
+        (Row("kubelet and runtime with them, memory (PSS)", "MB"), sum(part.memory_full_info().pss for part in parts) / 2**20),
+    ]
+
+
+def _measured(is_real: bool, quick: bool) -> list[tuple[Row, float]]:
+    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
+        cluster = Cluster("bench", Path(folder))
+        try:
+            cluster.up("--workers=1", f"--kubernetes-version={apiserver.REAL_RELEASE}", f"--runtime={'containerd' if is_real else 'embedded'}")
+            if is_real:
+                shutil.copy(str(judges.find("kubelet")), cluster.home / cluster.name / "machines" / NODE / "opt")
+                cluster.typed(NODE, "systemctl stop kubelet && mount --bind /opt/kubelet /usr/bin/kubelet && systemctl start kubelet")
+            return uvloop.run(_figures(cluster, *((1, 3, 1.0) if quick else (5, 30, 20.0))))
+        finally:
+            cluster.remove()
+
+
+def measure(quick: bool) -> bool:
+    title = "A worker; single pods are the median of five"
+    return control_planes.compare(title, lambda is_real: _measured(is_real, quick), needs=("kubelet", "ctr", "runc", "/usr/lib/cni/ptp"))
