@@ -39,6 +39,7 @@ from kubette.etcd.services.lease import Lease
 from kubette.etcd.services.lock import Lock
 from kubette.etcd.services.maintenance import Maintenance
 from kubette.etcd.services.session import Sessions
+from kubette.etcd.services.timings import Timings
 from kubette.etcd.services.v2_auth import V2Auth
 from kubette.etcd.services.v2_keys import V2Keys
 from kubette.etcd.services.v2_members import V2Members
@@ -196,6 +197,7 @@ class _Services:
         network_metrics.register_network(self.registry, server, peers)
         self.lease = Lease(server, peers.ask_leader)
         self._pprof = config.pprof
+        self._timings = Timings(server)
         self.cluster = Cluster(server, config.token, peers.ask_leader, config.strict_reconfig, peers.active_s)
         self.maintenance = Maintenance(server, version)
         sessions = Sessions(server, self.kv, self.lease)
@@ -246,6 +248,8 @@ class _Services:
         # All requests of a connection are one task: nobody inherits who made the one before.
         self._server.callers.identify(Credentials())
         if self._pprof and (answer := await pprof.handle(request)) is not None:
+            return answer
+        if (answer := self._timings.handle(request)) is not None:
             return answer
         for room in self._rooms:
             answer = await room.handle(request)

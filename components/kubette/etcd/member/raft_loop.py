@@ -42,6 +42,13 @@ class StateMachine(Protocol):
         """These have been handed to the leader of `term`."""
 
 
+class Observer(Protocol):
+    """Somebody who wants to know when each entry got how far."""
+
+    def reached(self, stage: str, entries: Sequence[Entry]) -> None:
+        """`stage` is appended, synced, committed or applied."""
+
+
 class RaftLoop:
     """Runs a node on a log. `send` hands messages to the transport and answers those it had to drop."""
 
@@ -53,6 +60,7 @@ class RaftLoop:
         self._tick_s = tick_s
         self._wake = asyncio.Event()
         self.on_synced: Callable[[float, float], None] = lambda write, fsync: None  # after each: how long both took
+        self.observer: Observer | None = None
         self.late_heartbeats = 0  # as leader, a tick came too late: the machine is overloaded
         self._proposals: deque[tuple[int, bytes, int]] = deque()  # (request id, data, term or 0)
         self._queued_bytes = 0  # of them
@@ -229,6 +237,8 @@ class RaftLoop:
     async def _carry_out(self) -> None:
         ready = self.node.ready()
         committed: Sequence[Entry] = ready.committed_entries
+        self._observe("appended", ready.entries)
+        self._observe("committed", committed)
         for note in ready.notes:
             log.info(note)
         if ready.soft_state is not None:
@@ -251,6 +261,7 @@ class RaftLoop:
             committed = committed[len(early) :]
             # fsync before any promise leaves: a vote, an acknowledgement must survive a crash.
             self.on_synced(*await syncing)
+            self._observe("synced", ready.entries)
         elif ready.hard_state is not None:
             self._deferred_state = ready.hard_state
         if ready.messages_after_persist:
@@ -263,8 +274,16 @@ class RaftLoop:
         self._after_input()
 
     def _apply(self, entries: Sequence[Entry]) -> None:
-        if entries:
+        if self.observer is not None:
+            for entry in entries:  # one by one: each has a revision of its own
+                self._machine.apply([entry])
+                self._observe("applied", [entry])
+        elif entries:
             self._machine.apply(entries)
+
+    def _observe(self, stage: str, entries: Sequence[Entry]) -> None:
+        if self.observer is not None:
+            self.observer.reached(stage, entries)
 
     def _sync(self) -> "asyncio.Future[tuple[float, float]]":
         """Under way when this returns; done, with the times of writing and syncing, when everything saved so far is durable."""

@@ -1,0 +1,70 @@
+"""`/debug/entries?after=INDEX`: when this member appended, synced, committed and applied its latest entries. Upstream has no counterpart; `kubette ui` draws it.
+
+Nothing is noted before somebody asks, and no longer than a few seconds after the last question.
+"""
+
+import json
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import parse_qs
+
+from kubette.etcd.member.server import Server
+from kubette.etcd.rim.http1 import Request, Response
+from kubette.etcd.storage.log_requests import request_of
+from kubette.raft.messages import Entry, EntryType
+
+PATH = "/debug/entries"
+NOTED_FOR_S = 15.0
+ENTRIES_MAX = 4096  # the oldest make room
+
+
+class Timings:
+    """The Raft loop's observer, while somebody asks."""
+
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._entries: dict[int, dict[str, Any]] = {}
+        self._revision = 0
+        self._until = 0.0
+
+    def handle(self, request: Request) -> Response | None:
+        """None when the path is somebody else's."""
+        if request.path != PATH:
+            return None
+        server = self._server
+        if server.state.auth.enabled:
+            return Response(403, b"entries name keys, which not every user may know of\n")
+        after = parse_qs(request.query).get("after", ["0"])[0]
+        if not (after.isascii() and after.isdigit() and len(after) <= 20):
+            return Response(400, b"after is not an index\n")
+        if server.raft.observer is None:
+            server.raft.observer, self._revision = self, server.state.store.current
+        self._until = server.clock.monotonic() + NOTED_FOR_S
+        entries = [entry for index, entry in self._entries.items() if index > int(after)]
+        return Response(body=json.dumps({"entries": entries}).encode(), headers={"Content-Type": "application/json"})
+
+    def reached(self, stage: str, entries: Sequence[Entry]) -> None:
+        server = self._server
+        if server.clock.monotonic() > self._until or server.state.auth.enabled:
+            server.raft.observer, self._entries = None, {}
+            return
+        now = server.clock.wall()
+        for entry in entries:
+            if stage == "appended" or entry.index not in self._entries:  # another leader's entry may take the place of one
+                self._entries[entry.index] = {"index": entry.index, "term": entry.term, "leader": server.is_leader}
+            self._entries[entry.index][stage] = now
+            if stage == "applied" and server.state.store.current != self._revision:
+                self._revision = server.state.store.current
+                self._entries[entry.index] |= {"revision": self._revision, "key": _key(entry)}
+        while len(self._entries) > ENTRIES_MAX:
+            del self._entries[next(iter(self._entries))]
+
+
+def _key(entry: Entry) -> str:
+    """The first key that the entry puts or deletes."""
+    if entry.type is not EntryType.NORMAL or not entry.data:
+        return ""
+    request = request_of(entry.data)
+    keys = [request.put.key, request.delete_range.key]
+    keys += [key for operation in request.txn.success for key in (operation.request_put.key, operation.request_delete_range.key)]
+    return next((key.decode(errors="replace") for key in keys if key), "")
