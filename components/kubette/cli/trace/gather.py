@@ -116,6 +116,14 @@ def _flag(file: Path, flag: str) -> str:
     return found[1] if found else ""
 
 
+def audit_log(place: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
+    """The file of a control plane that its API server writes the audit to, and why it does not."""
+    path, policy = (_flag(_file(place, machine, cluster.style, "kube-apiserver"), flag) for flag in ("audit-log-path", "audit-policy-file"))
+    if path and policy and path != "-":
+        return path, ""
+    return "", f"the API server on {machine.name} runs without {'a file as --audit-log-path' if policy else '--audit-policy-file'}"
+
+
 def _audit(place: layout.Layout, cluster: spec.Cluster, names: list[str]) -> tuple[list[Object], float | None, str]:
     """The records that may be about these names, the time of the oldest record of all, and why there is none."""
     wanted = [f'"name":"{name}"'.encode() for name in names]
@@ -123,10 +131,9 @@ def _audit(place: layout.Layout, cluster: spec.Cluster, names: list[str]) -> tup
     begins: list[float] = []
     troubles = []
     for machine in cluster.control_planes:
-        path, policy = (_flag(_file(place, machine, cluster.style, "kube-apiserver"), flag) for flag in ("audit-log-path", "audit-policy-file"))
-        if not (path and policy) or path == "-":
-            what = "--audit-policy-file" if not policy else "a file as --audit-log-path"
-            troubles.append(f"the API server on {machine.name} runs without {what}")
+        path, trouble = audit_log(place, cluster, machine)
+        if trouble:
+            troubles.append(trouble)
             continue
         try:
             files = _log_files(place.machine_root(machine.name) / path.lstrip("/"))

@@ -11,15 +11,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import meta, timestamps
-from kubette.component_base.flags import parse_duration
+from kubette.cli.trace import audit_records as audit
 
 Object = dict[str, Any]
 
-LATENCY = "apiserver.latency.k8s.io/"
-DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"
-CREDENTIAL = "authentication.kubernetes.io/credential-id"
 NODE_PREFIX = "system:node:"
-COMPLETE, STARTED = "ResponseComplete", "ResponseStarted"
 # The kubelet's events of a start that goes well, as steps of the picture.
 STEPS_OF_EVENTS = {"Pulling": "pulling", "Pulled": "pulled", "Created": "created", "Started": "started"}
 
@@ -106,7 +102,7 @@ def tell(records: Records) -> list[Step]:
     made = _creation(records, pod)
     if made is None:
         raise MissingRecords(_why_missing(records))
-    steps = _owners(records, _received(made))
+    steps = _owners(records, audit.received(made))
     written = took_place(records.writes, pod)
     on_the_node = list(_on_the_node(records, made, written))
     # An effect is not before its cause: a watcher may act upon a write before the answer to the one who wrote it is complete.
@@ -124,33 +120,10 @@ def _time(text: str) -> float:
     return timestamps.parse_time(text)
 
 
-def _received(event: Object) -> float:
-    return _time(event["requestReceivedTimestamp"])
-
-
-def _completed(event: Object) -> float:
-    return _time(event["stageTimestamp"])
-
-
-def _took(event: Object, part: str) -> float:
-    text = (event.get("annotations") or {}).get(LATENCY + part)
-    return parse_duration(text) if text else 0.0
-
-
-def _user(event: Object) -> str:
-    return str((event.get("impersonatedUser") or event["user"]).get("username", ""))
-
-
 def _is_about(event: Object, resource: str, namespace: str, name: str, subresource: str = "") -> bool:
     about = event.get("objectRef") or {}
     found = about.get("resource"), about.get("namespace", ""), about.get("name"), about.get("subresource", "")
     return found == (resource, namespace, name, subresource)
-
-
-def _succeeded(event: Object) -> bool:
-    return (
-        event["stage"] == COMPLETE and 200 <= int((event.get("responseStatus") or {}).get("code", 0)) < 300 and "dryRun=" not in event["requestURI"]
-    )
 
 
 def _creation(records: Records, obj: Object) -> Object | None:
@@ -160,12 +133,12 @@ def _creation(records: Records, obj: Object) -> Object | None:
     found = [
         event
         for event in records.audit
-        if _succeeded(event)
+        if audit.succeeded(event)
         and event["verb"] in ("create", "patch")
         and int(event["responseStatus"]["code"]) == 201
         and _is_about(event, resource, meta.namespace(obj), meta.name(obj))
     ]
-    return max(found, key=_received, default=None)
+    return max(found, key=audit.received, default=None)
 
 
 def _why_missing(records: Records) -> str:
@@ -204,18 +177,18 @@ def _owners(records: Records, seen: float) -> list[Step]:
         kind, name = str(owner["kind"]).lower(), meta.name(owner)
         written = _creating(took_place(records.writes, owner))
         details = _details(written, auditID=made["auditID"])
-        steps.append(Step(min(_completed(made), seen), f"{kind} written", _user(made), f"{kind}/{name}: {_place(written)}", details))
-        seen = min(seen, _received(made))
+        steps.append(Step(min(audit.completed(made), seen), f"{kind} written", audit.user(made), f"{kind}/{name}: {_place(written)}", details))
+        seen = min(seen, audit.received(made))
     return steps[::-1]
 
 
 def _request(made: Object, pod: Object, written: Written | None, seen: float) -> Iterator[Step]:
     user, annotations = made["user"], made.get("annotations") or {}
-    received = _received(made)
-    completed = max(received, min(_completed(made), seen))
-    authenticated = received + _took(made, "authentication")
-    authorized = authenticated + _took(made, "authorization")
-    admitted = min(completed, max(authorized, _completed(made) - _took(made, "etcd")))
+    received = audit.received(made)
+    completed = max(received, min(audit.completed(made), seen))
+    authenticated = received + audit.took(made, "authentication")
+    authorized = authenticated + audit.took(made, "authorization")
+    admitted = min(completed, max(authorized, audit.completed(made) - audit.took(made, "etcd")))
     name = str(user.get("username", ""))
     address = ", ".join(made.get("sourceIPs") or ())
     agent = str(made.get("userAgent", "")).partition(" ")[0]
@@ -223,32 +196,15 @@ def _request(made: Object, pod: Object, written: Written | None, seen: float) ->
     method = "PATCH" if made["verb"] == "patch" else "POST"
     yield Step(received, "asked for", name, f"{method} {made['requestURI'].partition('?')[0]} by {agent} from {address}", audit_id)
     groups = ", ".join(user.get("groups") or ())
-    yield Step(authenticated, "authenticated", "kube-apiserver", f"{_credential(user)}; groups {groups}")
+    yield Step(authenticated, "authenticated", "kube-apiserver", f"{audit.credential(user)}; groups {groups}")
     if "impersonatedUser" in made:
-        yield Step(authenticated, "impersonating", name, f"acts as {_user(made)}")
-    reason = annotations.get(REASON) or _unsaid_reason(user)
+        yield Step(authenticated, "impersonating", name, f"acts as {audit.user(made)}")
+    reason = annotations.get(audit.REASON) or audit.unsaid_reason(user)
     yield Step(
-        authorized, "authorized", "kube-apiserver", f"{annotations.get(DECISION, 'allow')}{': ' if reason else ''}{reason}", {"reason": reason}
+        authorized, "authorized", "kube-apiserver", f"{annotations.get(audit.DECISION, 'allow')}{': ' if reason else ''}{reason}", {"reason": reason}
     )
     yield Step(admitted, "admitted", "kube-apiserver", "; ".join(admission_marks(written.value if written is not None else pod)) or "unchanged")
     yield Step(completed, "written", "etcd", f"{etcd_key(pod)}: {_place(written)}", _details(written, key=etcd_key(pod)))
-
-
-def _unsaid_reason(user: Object) -> str:
-    """Only RBAC gives reasons."""
-    groups = user.get("groups") or ()
-    if "system:masters" in groups:
-        return "system:masters may do everything"
-    return "by the Node authorizer" if "system:nodes" in groups else ""
-
-
-def _credential(user: Object) -> str:
-    credential = next(iter((user.get("extra") or {}).get(CREDENTIAL) or ()), "")
-    if credential.startswith("X509SHA256="):
-        return f"client certificate of {user.get('username')}"
-    if credential.startswith("JTI="):
-        return f"service account token of {user.get('username')}"
-    return f"as {user.get('username')}"
 
 
 def admission_marks(pod: Object) -> list[str]:
@@ -269,13 +225,13 @@ def admission_marks(pod: Object) -> list[str]:
 def _watch(records: Records, user: str, until: float) -> str:
     """The watch by which `user` hears of pods, as the audit knows it."""
     opened = [
-        _completed(event)
+        audit.completed(event)
         for event in records.audit
         if event["verb"] == "watch"
-        and event["stage"] == STARTED
-        and _user(event) == user
+        and event["stage"] == audit.STARTED
+        and audit.user(event) == user
         and (event.get("objectRef") or {}).get("resource") == "pods"
-        and _completed(event) <= until
+        and audit.completed(event) <= until
     ]
     return f"its watch of pods, open since {timestamps.format_time(max(opened))}" if opened else "its watch of pods"
 
@@ -289,18 +245,20 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     bindings = [
         event
         for event in records.audit
-        if _succeeded(event) and event["verb"] == "create" and _is_about(event, "pods", meta.namespace(pod), meta.name(pod), "binding")
+        if audit.succeeded(event) and event["verb"] == "create" and _is_about(event, "pods", meta.namespace(pod), meta.name(pod), "binding")
     ]
-    bindings = [event for event in bindings if _received(event) >= _received(made)]
+    bindings = [event for event in bindings if audit.received(event) >= audit.received(made)]
     if not bindings:
         return
-    binding = min(bindings, key=_received)
-    who = _user(binding)
-    what = f"by {_watch(records, who, _received(binding))}; asks to bind it"
-    yield Step(_received(binding), "noticed by the scheduler", who, what, {"auditID": binding["auditID"]})
+    binding = min(bindings, key=audit.received)
+    who = audit.user(binding)
+    what = f"by {_watch(records, who, audit.received(binding))}; asks to bind it"
+    yield Step(audit.received(binding), "noticed by the scheduler", who, what, {"auditID": binding["auditID"]})
     bound = next((one for one in written if (one.value.get("spec") or {}).get("nodeName")), None)
     node = (pod.get("spec") or {}).get("nodeName", "")
-    yield Step(max(_received(binding), min(_completed(binding), seen)), "bound", who, f"to {node}: {_place(bound)}", _details(bound, node=node))
+    yield Step(
+        max(audit.received(binding), min(audit.completed(binding), seen)), "bound", who, f"to {node}: {_place(bound)}", _details(bound, node=node)
+    )
 
 
 def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> Iterator[Step]:
@@ -313,14 +271,14 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
     patches = [
         event
         for event in records.audit
-        if _succeeded(event)
+        if audit.succeeded(event)
         and event["verb"] in ("patch", "update")
-        and _user(event) == kubelet
+        and audit.user(event) == kubelet
         and _is_about(event, "pods", meta.namespace(pod), meta.name(pod), "status")
-        and _received(event) >= _received(made)
+        and audit.received(event) >= audit.received(made)
     ]
-    patches.sort(key=_received)
-    first = min([*(event_time(event) for event in events), *(_received(event) for event in patches)], default=None)
+    patches.sort(key=audit.received)
+    first = min([*(event_time(event) for event in events), *(audit.received(event) for event in patches)], default=None)
     acknowledged = (pod.get("status") or {}).get("startTime")
     if first is not None:
         since = f"; startTime {acknowledged}" if acknowledged else ""
@@ -331,18 +289,18 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
     started = max((event_time(event) for event in events if event["reason"] == "Started"), default=None)
     if started is None:
         return
-    report = next((event for event in patches if _received(event) >= started), None)
+    report = next((event for event in patches if audit.received(event) >= started), None)
     if report is None:
         return
     running = next((one for one in written if _all_running(one.value)), None)
     status = running.value["status"] if running is not None else pod.get("status") or {}
     what = f"phase {status.get('phase')}, address {status.get('podIP')}: {_place(running)}"
-    yield Step(_completed(report), "reported", kubelet, what, _details(running, auditID=report["auditID"]))
+    yield Step(audit.completed(report), "reported", kubelet, what, _details(running, auditID=report["auditID"]))
     ready = next((one for one in written if meta.is_condition_true(one.value, "Ready")), None)
     if ready is not None and (running is None or ready.index != running.index):
-        later = next((event for event in patches if _completed(event) > _completed(report)), None)
+        later = next((event for event in patches if audit.completed(event) > audit.completed(report)), None)
         if later is not None:
-            yield Step(_completed(later), "ready", kubelet, f"condition Ready: {_place(ready)}", _details(ready))
+            yield Step(audit.completed(later), "ready", kubelet, f"condition Ready: {_place(ready)}", _details(ready))
 
 
 def _all_running(pod: Object) -> bool:

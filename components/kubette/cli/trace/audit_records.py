@@ -1,0 +1,53 @@
+"""Pure: what a record of the API server's audit log says of its request."""
+
+from typing import Any
+
+from kubette.apimachinery import timestamps
+from kubette.component_base.flags import parse_duration
+
+Object = dict[str, Any]
+
+LATENCY = "apiserver.latency.k8s.io/"
+DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"
+CREDENTIAL = "authentication.kubernetes.io/credential-id"
+COMPLETE, STARTED = "ResponseComplete", "ResponseStarted"
+
+
+def received(event: Object) -> float:
+    return timestamps.parse_time(event["requestReceivedTimestamp"])
+
+
+def completed(event: Object) -> float:
+    return timestamps.parse_time(event["stageTimestamp"])
+
+
+def took(event: Object, part: str) -> float:
+    text = (event.get("annotations") or {}).get(LATENCY + part)
+    return parse_duration(text) if text else 0.0
+
+
+def user(event: Object) -> str:
+    return str((event.get("impersonatedUser") or event["user"]).get("username", ""))
+
+
+def succeeded(event: Object) -> bool:
+    return (
+        event["stage"] == COMPLETE and 200 <= int((event.get("responseStatus") or {}).get("code", 0)) < 300 and "dryRun=" not in event["requestURI"]
+    )
+
+
+def unsaid_reason(who: Object) -> str:
+    """Only RBAC gives reasons."""
+    groups = who.get("groups") or ()
+    if "system:masters" in groups:
+        return "system:masters may do everything"
+    return "by the Node authorizer" if "system:nodes" in groups else ""
+
+
+def credential(who: Object) -> str:
+    credential = next(iter((who.get("extra") or {}).get(CREDENTIAL) or ()), "")
+    if credential.startswith("X509SHA256="):
+        return f"client certificate of {who.get('username')}"
+    if credential.startswith("JTI="):
+        return f"service account token of {who.get('username')}"
+    return f"as {who.get('username')}"

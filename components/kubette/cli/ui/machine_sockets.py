@@ -1,0 +1,67 @@
+"""TCP sockets of a machine's network, for a process that stays on the host: a socket belongs for good to the namespace it was made in.
+
+Only a process without threads can enter a user namespace, and it cannot come back. So a helper forks a child for each socket.
+"""
+
+import contextlib
+import os
+import signal
+import socket
+
+from kubette.machines import namespaces
+
+ANSWER_TIMEOUT_S = 5.0
+
+
+class MachineSockets:
+    def __enter__(self) -> "MachineSockets":
+        self._channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._helper = os.fork()
+        if self._helper == 0:
+            try:
+                self._channel.close()
+                _serve(theirs)
+            finally:
+                os._exit(0)
+        theirs.close()
+        self._channel.settimeout(ANSWER_TIMEOUT_S)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._channel.close()
+        os.waitpid(self._helper, 0)
+
+    def make(self, init_pid: int) -> socket.socket:
+        """A socket that is not connected yet. Raises OSError."""
+        question = str(init_pid).encode()
+        self._channel.send(question)
+        while True:
+            answer, fds, _, _ = socket.recv_fds(self._channel, 32, 1, socket.MSG_CMSG_CLOEXEC)
+            if answer == question and fds:
+                return socket.socket(fileno=fds[0])
+            if answer in (question, b""):
+                raise OSError("cannot enter the machine's network")
+            for fd in fds:  # the answer to a question that had timed out
+                os.close(fd)
+
+
+def _serve(channel: socket.socket) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the server; this ends with its channel
+    while question := channel.recv(32):
+        child = os.fork()
+        if child == 0:
+            fds = []
+            with contextlib.suppress(OSError):
+                fds.append(_socket_of(int(question)))
+            socket.send_fds(channel, [question], fds)
+            return
+        os.waitpid(child, 0)
+
+
+def _socket_of(pid: int) -> int:
+    # Not `enter.join`: in the control group of a paused machine this would be paused too.
+    user, network = (os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY) for kind in ("user", "net"))
+    if os.fstat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
+        namespaces.setns(user, namespaces.CLONE_NEWUSER)
+    namespaces.setns(network, namespaces.CLONE_NEWNET)
+    return socket.socket().detach()

@@ -1,0 +1,76 @@
+// Whatever the page does is a command line of the server's table (actions.py). Here it is filled in, run and remembered.
+
+import { openSocket, store, update } from "./store.js";
+
+const REMEMBERED_MAX = 20;
+const OUTPUT_CHARACTERS_MAX = 200000;
+
+export function lineOf(action, values = {}) {
+  const blank = /\{(\w+)\}/g;
+  const isGiven = (part) => [...part.matchAll(blank)].every(([, name]) => (values[name] ?? "") !== "");
+  return store.hello.lines[action].replace(/\[([^\]]*)\]/g, (_, part) => (isGiven(part) ? part : "")).replace(blank, (_, name) => values[name] ?? "");
+}
+
+/** Starts a command. `ended` resolves with its exit code; `onBytes` gets all that it prints, and why it was not run. */
+export function begin(action, values, onBytes, more = {}) {
+  const socket = openSocket("run");
+  const say = (text) => onBytes(new TextEncoder().encode(`${text}\r\n`));
+  let isOver = false;
+  socket.binaryType = "arraybuffer";
+  socket.onopen = () => socket.send(JSON.stringify({ action, values, ...more }));
+  const ended = new Promise((resolve) => {
+    socket.onmessage = ({ data }) => {
+      if (typeof data !== "string") return onBytes(new Uint8Array(data));
+      const { code, error } = JSON.parse(data);
+      isOver = true;
+      if (error) say(error);
+      resolve(code);
+    };
+    socket.onclose = () => {
+      if (!isOver) say("error: the connection to kubette ui was lost");
+      resolve(1);
+    };
+  });
+  const send = (data) => socket.readyState === WebSocket.OPEN && socket.send(data);
+  const stop = () => {
+    isOver = true;
+    socket.close();
+  };
+  return { ended, send, stop };
+}
+
+/** A command whose output is text: `{line, output, code}`, which fills as it runs. */
+export function follow(action, values = {}, input = "") {
+  const decoder = new TextDecoder();
+  const command = { line: lineOf(action, values), output: "", code: null };
+  const print = (bytes) => {
+    command.output += decoder.decode(bytes, { stream: true });
+    if (action.endsWith("logs") || action === "journal") command.output = command.output.slice(-OUTPUT_CHARACTERS_MAX);
+    update();
+  };
+  const { ended, stop } = begin(action, values, print, { input });
+  command.stop = stop;
+  command.done = ended.then((code) => {
+    command.code = code;
+    update();
+    return command;
+  });
+  return command;
+}
+
+/** The same for what a click changes: it is listed under "Commands". */
+export function perform(action, values, input) {
+  const command = follow(action, values, input);
+  update({ commands: [command, ...store.commands].slice(0, REMEMBERED_MAX) });
+  return command;
+}
+
+/** The document that a command with `-o json` has printed; else its complaint is thrown. */
+export async function jsonOf(command) {
+  const { output } = await command.done;
+  try {
+    return JSON.parse(output.slice(output.indexOf("{\n")));
+  } catch {
+    throw new Error(output.trim() || "no answer");
+  }
+}

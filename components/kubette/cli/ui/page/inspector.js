@@ -1,0 +1,159 @@
+// What is selected, and all that can be done to it. With nothing selected: the faults in force, and what has happened.
+
+import { Chip, Pods } from "./picture.js";
+import { ofMachine, ofNode, ofPod, ofProcess, ofWorkload, pauseOf } from "./states.js";
+import { deselect, store, tell } from "./store.js";
+import { MARK_ICONS } from "./timeline.js";
+import { html, useEffect, useMemo, useRef, useState } from "./vendor/preact.js";
+import { WhyPod } from "./why.js";
+import { Action, Badge, Icon, clockTime } from "./widgets.js";
+
+const MARKS_LISTED = 40;
+
+const Facts = ({ rows }) => html`<dl>${Object.entries(rows).map(([name, value]) => value !== "" && value != null && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`;
+
+function Head({ title, kind, state }) {
+  const heading = useRef();
+  useEffect(() => heading.current.focus(), []);
+  return html`<header class="head">
+    <div><p class="kind">${kind}</p><h2 ref=${heading} tabindex="-1">${title}</h2></div>
+    ${state && html`<${Badge} health=${state[0]}>${state[1]}<//>`}
+    <button class="plain" aria-label="Close" onClick=${deselect}><${Icon} name="failing" /></button>
+  </header>`;
+}
+
+export function Yaml({ kind, name, namespace }) {
+  const values = { kind, name, namespace };
+  if (store.past) return html`<${Action} label="YAML then" action="get-at" values=${{ ...values, revision: store.past.revision }} bench="text" />`;
+  return html`<${Action} label="Edit YAML" action="get" values=${values} bench="editor" />`;
+}
+
+/** Of a component: a container's log is read on its machine, so that no API server is needed. */
+export function ProcessLog({ process }) {
+  const { machine, unit } = process;
+  if (!process.pod) return html`<${Action} label="Log" action="journal" values=${{ machine, unit: process.name }} bench="text" />`;
+  return html`<${Action} label="Log" action="container-logs" values=${{ machine, id: unit.slice(4, 17) }} bench="text" />`;
+}
+
+function Faults({ faults }) {
+  return faults.map((fault) => html`<div class="fault" key=${fault.key}>
+    <p class="harm"><${Icon} name="fault" />${fault.command.replace("kubette chaos ", "")}</p>
+    <p class="quiet">${fault.proof}</p>
+    <${Action} label="Heal" action="heal" values=${{ id: fault.id }} />
+  </div>`);
+}
+
+function NodePart({ node }) {
+  const all = store.things.list("pod");
+  const pods = useMemo(() => all.filter((pod) => pod.node === node.name), [all]);
+  return html`<h3>Node</h3>
+    <${Facts} rows=${{ Kubelet: node.version, Taints: node.taints.join(", ") }} />
+    ${node.cordoned && html`<${Action} label="Uncordon" action="uncordon" values=${{ name: node.name }} />`}
+    <${Action} label="Drain" action="drain" values=${{ name: node.name }} isHarmful />
+    <${Yaml} ...${node} />
+    ${pods.length > 0 && html`<h3>Pods</h3><${Pods} pods=${pods} />`}`;
+}
+
+function MachineView({ thing }) {
+  const { things } = store;
+  const [peers, setPeers] = useState("");
+  const [machine, node] = [thing.name, things.get(`node/${thing.name}`)];
+  const faults = things.list("fault").filter((fault) => fault.machines.includes(machine));
+  const others = things.list("machine").filter((other) => other !== thing);
+  const isSwitchedByHand = !faults.some((fault) => ["kill", "pause"].includes(fault.fault));
+  return html`<${Head} kind="machine, ${thing.role}" title=${machine} state=${ofMachine(things, thing)} />
+    <${Facts} rows=${{ Address: thing.address, Reason: thing.reason }} />
+    <${Faults} faults=${faults} />
+    ${thing.state === "off" && isSwitchedByHand && html`<${Action} label="Start" action="start" values=${{ machine }} />`}
+    ${thing.state === "paused" && isSwitchedByHand && html`<${Action} label="Resume" action="resume" values=${{ machine }} />`}
+    ${thing.state === "running" && html`
+      <${Action} label="Shell" action="ssh" values=${{ machine }} bench="terminal" />
+      <${Action} label="Kill" action="kill" values=${{ target: machine }} isHarmful />
+      <${Action} label="Pause" action="pause" values=${{ target: machine }} isHarmful />
+      <${Action} label="Partition" action="partition" values=${{ machine, peers }} isHarmful>
+        <select aria-label="From whom" value=${peers} onChange=${(event) => setPeers(event.target.value)}>
+          <option value="">from all others</option>
+          ${others.map((other) => html`<option value=${other.name}>from ${other.name}</option>`)}
+        </select>
+      <//>`}
+    <${Action} label="Journal" action="journal" values=${{ machine }} bench="text" />
+    ${node && html`<${NodePart} node=${node} />`}`;
+}
+
+function ProcessView({ thing }) {
+  const { things } = store;
+  const state = ofProcess(things, thing);
+  const values = { target: thing.name, machine: thing.machine };
+  const member = thing.name === "etcd" ? things.get(`member/${thing.machine}`) : null;
+  const pod = things.get(`pod/kube-system/${thing.pod}`);
+  const faults = things.list("fault").filter((fault) => fault.component === thing.name && fault.machines.includes(thing.machine));
+  const rows = { PID: thing.pid || "", Ended: thing.ended, Role: member?.role, Term: member?.term, Commit: member?.commit, Revision: member?.revision };
+  return html`<${Head} kind="process on ${thing.machine}" title=${thing.name} state=${state} />
+    <${Facts} rows=${{ ...rows, Pod: pod && html`<${Chip} thing=${pod} state=${ofPod(things, pod)} />` }} />
+    <${Faults} faults=${faults} />
+    <${Action} label="Kill" action="kill" values=${values} isHarmful isDisabled=${thing.state === "dead"} />
+    <${Action} label="Pause" action="pause" values=${values} isHarmful isDisabled=${thing.state === "dead" || pauseOf(things, thing)} />
+    <${ProcessLog} process=${thing} />`;
+}
+
+function PodView({ thing }) {
+  const [container, setContainer] = useState("");
+  const { kind, name, namespace } = thing;
+  const choice = html`<select aria-label="Container" value=${container || thing.containers[0]} onChange=${(event) => setContainer(event.target.value)}>
+    ${thing.containers.map((each) => html`<option>${each}</option>`)}
+  </select>`;
+  const rows = { Node: thing.node, Address: thing.address, Ready: thing.ready, Restarts: thing.restarts, Owner: thing.owner };
+  return html`<${Head} kind="pod in ${namespace}" title=${name} state=${[ofPod(store.things, thing)[0], thing.status]} />
+    <${Facts} rows=${{ ...rows, Container: thing.containers.length > 1 ? choice : "", Message: store.past ? thing.message : "" }} />
+    ${!store.past && ["failing", "waiting"].includes(thing.health) && html`<${WhyPod} pod=${thing} />`}
+    <${Action} label="Logs" action="logs" values=${{ name, namespace, container }} bench="text" />
+    <${Action} label="Exec" action="exec" values=${{ name, namespace, container }} bench="terminal" />
+    <${Yaml} ...${thing} />
+    <${Action} label="Delete" action="delete" values=${{ kind, name, namespace }} isHarmful />`;
+}
+
+function WorkloadView({ thing }) {
+  const [replicas, setReplicas] = useState(String(thing.wanted));
+  const values = { kind: thing.kind, name: thing.name, namespace: thing.namespace };
+  return html`<${Head} kind="${thing.kind} in ${thing.namespace}" title=${thing.name} state=${ofWorkload(thing)} />
+    <${Facts} rows=${{ Images: thing.images.join(", ") }} />
+    ${thing.kind !== "daemonset" && html`<${Action} label="Scale" action="scale" values=${{ ...values, replicas }} isDisabled=${!/^\d+$/.test(replicas)}>
+      <input type="number" min="0" aria-label="Replicas" value=${replicas} onInput=${(event) => setReplicas(event.target.value)} />
+    <//>`}
+    <${Action} label="Restart" action="restart" values=${values} />
+    <${Yaml} ...${thing} />
+    <${Action} label="Delete" action="delete" values=${values} isHarmful />`;
+}
+
+const ServiceView = ({ thing }) => html`<${Head} kind="service in ${thing.namespace}" title=${thing.name} />
+  <${Facts} rows=${{ Type: thing.type, Address: thing.address, Ports: thing.ports.join(", ") }} />
+  <${Yaml} ...${thing} />
+  <${Action} label="Delete" action="delete" values=${{ kind: "service", name: thing.name, namespace: thing.namespace }} isHarmful />`;
+
+const NodeView = ({ thing }) => html`<${Head} kind="node" title=${thing.name} state=${ofNode(thing)} /><${NodePart} node=${thing} />`;
+
+function Overview() {
+  const faults = store.things.list("fault");
+  const marks = store.marks.slice(-MARKS_LISTED).reverse();
+  return html`<h2>This cluster</h2>
+    <p class="quiet">Choose a machine, a process or a pod to look into it, or to break it. Every button shows the command that it runs.</p>
+    <${Action} label="New object" action="apply" bench="editor" />
+    ${faults.length > 0 && html`<h3>Faults in force</h3><${Faults} faults=${faults} />`}
+    <h3>What has happened</h3>
+    ${marks.length === 0 && html`<p class="quiet">No fault, election, eviction or rollout since ${clockTime(store.begins)}.</p>`}
+    <ul class="happened">
+      ${marks.map((mark) => html`<li key=${mark.id}><button class="plain mark-${mark.kind}" onClick=${() => tell({ at: mark.time })}>
+        <time>${clockTime(mark.time)}</time><${Icon} name=${MARK_ICONS[mark.kind]} /><span>${mark.text}</span>
+      </button></li>`)}
+    </ul>`;
+}
+
+const VIEWS = { machine: MachineView, process: ProcessView, pod: PodView, service: ServiceView, node: NodeView };
+
+export function Inspector() {
+  const { selected, things } = store;
+  if (!selected) return html`<${Overview} />`;
+  const thing = things.get(selected);
+  if (!thing) return html`<${Head} kind=${selected.split("/")[0]} title=${selected.split("/").at(-1)} /><p class="quiet">${store.past ? "It was not there then." : "It is gone."}</p>`;
+  return html`<${VIEWS[thing.kind] ?? WorkloadView} key=${selected} thing=${thing} />`;
+}

@@ -1,0 +1,71 @@
+// The page: the picture, a panel beside it, the time line below. In a narrow window the picture is one more tab.
+
+import { Bench } from "./bench.js";
+import { Inspector } from "./inspector.js";
+import { Lab } from "./lab.js";
+import { Filter, Picture } from "./picture.js";
+import { Request, useJourney } from "./request.js";
+import { deselect, start, store, update } from "./store.js";
+import { Timeline } from "./timeline.js";
+import { html, render } from "./vendor/preact.js";
+import { Why, useTroubles } from "./why.js";
+import { Badge, Icon, Outcome, clockTime } from "./widgets.js";
+
+const TABS = { cluster: ["Cluster", Inspector], inspect: ["Inspect", Inspector], request: ["Request", Request], why: ["Why", Why], lab: ["Lab", Lab] };
+
+function switchTheme() {
+  const { style } = document.documentElement;
+  const isDark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  style.colorScheme = isDark ? "light" : "dark";
+}
+
+function Tabs() {
+  const troubles = useTroubles().size;
+  return html`<nav aria-label="Views">
+    ${Object.entries(TABS).map(([tab, [label]]) => html`<button class="plain tab-${tab}" aria-current=${store.tab === tab} onClick=${() => update({ tab })}>
+      ${label}${tab === "why" && troubles > 0 && html` <span class="counter">${troubles}</span>`}
+    </button>`)}
+  </nav>`;
+}
+
+function Commands() {
+  const [newest, ...earlier] = store.commands;
+  return html`<section class="commands" aria-label="Commands" tabindex="0">
+    <div aria-live="polite"><${Outcome} command=${newest} /></div>
+    ${earlier.length > 0 && html`<details><summary>Earlier commands (${earlier.length})</summary>${earlier.map((command) => html`<${Outcome} command=${command} />`)}</details>`}
+  </section>`;
+}
+
+function App() {
+  useJourney();
+  const { hello, past, isConnected, tab, bench } = store;
+  const [health, word] = !isConnected ? ["failing", "Reconnecting"] : past ? ["paused", `As it was at ${clockTime(past.time)}`] : ["ok", "Live"];
+  return html`<div class="app on-${tab} ${past ? "past" : ""}">
+    <header class="top">
+      <img src="icon.svg" alt="" width="26" height="26" />
+      <h1>${hello.cluster}</h1>
+      <span class="quiet version">Kubernetes ${hello.version}</span>
+      <span role=${past ? null : "status"}><${Badge} health=${health}>${word}<//></span>
+      <${Filter} />
+      <button class="plain" aria-label="Light or dark" title="Light or dark" onClick=${switchTheme}><${Icon} name="theme" /></button>
+    </header>
+    <${Tabs} />
+    <main>
+      <div class="stage">
+        ${!isConnected && html`<p class="banner"><${Icon} name="failing" />kubette ui does not answer. If it was ended, start it again and open the address that it prints.</p>`}
+        <${Picture} />
+      </div>
+      <section class="panel" aria-label="Details" tabindex="0" onKeyDown=${(event) => event.key === "Escape" && store.selected && deselect()}><${TABS[tab][1]} /></section>
+      ${bench && html`<${Bench} key=${bench.opened} />`}
+      ${store.commands.length > 0 && !(tab === "lab" && store.commands[0].line.includes(" lab ")) && html`<${Commands} />`}
+    </main>
+    <${Timeline} />
+    <p class="unseen" role="log">${store.marks.at(-1)?.text}</p>
+  </div>`;
+}
+
+start(() => {
+  if (!store.hello) return render(html`<main><h1 class="banner">kubette ui does not answer.</h1></main>`, document.body);
+  document.title = `${store.hello.cluster} · kubette`;
+  render(html`<${App} />`, document.body);
+});

@@ -1,0 +1,55 @@
+// The network: machines on a ring, etcd's leader feeding its followers, and a cut where a partition is.
+
+import { NETWORK_FAULTS, across, ofMachine } from "./states.js";
+import { html } from "./vendor/preact.js";
+import { pathOf } from "./widgets.js";
+
+const DRAWN_MAX = 12;
+const [WIDTH, HEIGHT, RADIUS] = [280, 156, 17];
+
+/** The short names that `kubette chaos` takes too. */
+function shortName(machine, machines) {
+  const number = machines.filter((other) => other.role === machine.role).indexOf(machine) + 1;
+  return { "control-plane": `cp${number}`, worker: `w${number}` }[machine.role] ?? "etcd";
+}
+
+export function Ring({ things, machines }) {
+  const faults = things.list("fault").filter((fault) => NETWORK_FAULTS.includes(fault.fault));
+  const matters = (machine) => things.get(`member/${machine.name}`) || faults.some((fault) => fault.machines.includes(machine.name));
+  const drawn = [...machines.filter(matters), ...machines.filter((machine) => !matters(machine))].slice(0, DRAWN_MAX);
+  const ring = machines.filter((machine) => drawn.includes(machine));
+  const members = things.list("member");
+  const places = ring.map((machine, index) => {
+    const angle = ((index - (members.length - 1) / 2) / ring.length) * 2 * Math.PI;
+    return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 26), y: HEIGHT / 2 + 3 - Math.cos(angle) * (HEIGHT / 2 - 23) };
+  });
+  const leader = members.filter((member) => member.role === "leader").sort((a, b) => b.term - a.term)[0];
+  const links = places.flatMap((a, index) => places.slice(index + 1).map((b) => linkOf(a, b)));
+
+  function linkOf(a, b) {
+    const [from, to] = b.machine.name === leader?.name ? [b, a] : [a, b];
+    const fault = faults.find((each) => across(each, a.machine.name).includes(b.machine.name));
+    const feeds = from.machine.name === leader?.name && ["follower", "learner"].includes(things.get(`member/${to.machine.name}`)?.role);
+    return { from, to, kind: fault ? { partition: "cut", link: "bad" }[fault.fault] : feeds ? "raft" : "idle" };
+  }
+
+  const cuts = links.filter((link) => link.kind === "cut");
+  const told = cuts.length ? `cut between ${cuts.map(({ from, to }) => `${from.machine.name} and ${to.machine.name}`).join(", ")}` : "no link is cut";
+  return html`<svg class="ring" viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="The network of ${machines.length} machines: ${told}">
+    ${links.map(({ from, to, kind }) => html`<line class=${kind} x1=${from.x} y1=${from.y} x2=${to.x} y2=${to.y} />`)}
+    ${cuts.map(
+      ({ from, to }) => html`<g class="scissors" transform="translate(${(from.x + to.x) / 2 - 8} ${(from.y + to.y) / 2 - 8})">
+        <circle cx="8" cy="8" r="10" /><path d=${pathOf("cut")} />
+      </g>`,
+    )}
+    ${places.map(({ machine, x, y }) => {
+      const [health] = ofMachine(things, machine);
+      const sign = machine.name === leader?.name ? "leader" : health === "ok" ? "" : health;
+      return html`<g class="host ${sign}" transform="translate(${x} ${y})">
+        <title>${machine.name}</title>
+        <circle r=${RADIUS} /><text y="4">${shortName(machine, machines)}</text>
+        ${sign && html`<g class="sign" transform="translate(7 -20) scale(.85)"><circle cx="8" cy="8" r="9" /><path d=${pathOf(sign)} /></g>`}
+      </g>`;
+    })}
+  </svg>`;
+}

@@ -1,0 +1,128 @@
+// All that the page knows, and its connection to the server. Whoever changes something calls `update`; the page is drawn once a frame at most.
+
+const MARKS_MAX = 500;
+const SILENCE_MS = 20000; // the server says something every five seconds
+const RETRY_MS = 1000;
+
+/** The things of one moment, by key and by kind. A kind's list stays the same array until one of it changes, so that views can remember what they made of it. */
+class Things {
+  #kinds = new Map();
+  #lists = new Map();
+
+  get(key) {
+    return key ? this.#kinds.get(key.split("/", 1)[0])?.get(key) : undefined;
+  }
+
+  list(kind) {
+    if (!this.#lists.has(kind)) this.#lists.set(kind, [...(this.#kinds.get(kind)?.values() ?? [])]);
+    return this.#lists.get(kind);
+  }
+
+  change(things) {
+    for (const [key, thing] of Object.entries(things)) {
+      const kind = key.split("/", 1)[0];
+      if (!this.#kinds.has(kind)) this.#kinds.set(kind, new Map());
+      if (thing) this.#kinds.get(kind).set(key, { ...thing, key });
+      else this.#kinds.get(kind).delete(key);
+      this.#lists.delete(kind);
+    }
+    return this;
+  }
+
+  copy() {
+    const made = new Things();
+    made.#kinds = new Map([...this.#kinds].map(([kind, things]) => [kind, new Map(things)]));
+    return made;
+  }
+}
+
+export const store = {
+  hello: null,
+  isConnected: false,
+  live: new Things(),
+  past: null, // {time, revision, things}
+  now: 0,
+  begins: 0,
+  revision: 0,
+  marks: [],
+  journey: { number: 0, recording: false, steps: [], note: "" },
+  tab: "cluster",
+  selected: "",
+  lit: "", // the process that a step of a request points at
+  filter: "",
+  showsSystem: true,
+  bench: null, // what is open below the picture
+  commands: [],
+  get things() {
+    return this.past?.things ?? this.live;
+  },
+};
+
+let draw = () => {};
+let isDue = false;
+let socket = null;
+let cameFrom = null;
+
+export function update(changes = {}) {
+  Object.assign(store, changes);
+  if (isDue) return;
+  isDue = true;
+  requestAnimationFrame(() => {
+    isDue = false;
+    draw();
+  });
+}
+
+export function select(key) {
+  if (document.activeElement?.closest(".picture")) cameFrom = document.activeElement;
+  update({ selected: key, tab: "inspect" });
+}
+
+export function deselect() {
+  update({ selected: "", tab: "cluster" });
+  requestAnimationFrame(() => cameFrom?.focus());
+}
+
+export function tell(wish) {
+  if (socket?.readyState === WebSocket.OPEN) socket.send(JSON.stringify(wish));
+}
+
+export const openSocket = (path) => new WebSocket(new URL(path, location.href).href.replace(/^http/, "ws"));
+
+/** A JSON answer of the server; what it refuses is thrown, in its words. */
+export async function ask(path) {
+  const answer = await fetch(path);
+  if (!answer.ok) throw new Error(await answer.text());
+  return answer.json();
+}
+
+export function start(drawing) {
+  draw = drawing;
+  connect();
+}
+
+function connect() {
+  const mine = (socket = openSocket("world"));
+  let silence = 0;
+  const giveUp = () => {
+    clearTimeout(silence);
+    mine.onmessage = mine.onclose = null;
+    mine.close();
+    update({ isConnected: false });
+    setTimeout(connect, RETRY_MS);
+  };
+  mine.onclose = giveUp;
+  mine.onmessage = ({ data }) => {
+    clearTimeout(silence);
+    silence = setTimeout(giveUp, SILENCE_MS);
+    hear(JSON.parse(data));
+  };
+}
+
+function hear({ things, marks = [], past, ...rest }) {
+  if (rest.hello) Object.assign(store, { isConnected: true, live: new Things(), marks: [] });
+  store.live.change(things);
+  if (marks.length) store.marks = [...store.marks, ...marks].slice(-MARKS_MAX);
+  if (past !== undefined) store.past = past && { ...past, things: store.live.copy().change(past.things) };
+  update(rest);
+}

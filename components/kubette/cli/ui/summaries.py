@@ -1,0 +1,102 @@
+"""Pure: the little that the picture shows of an object of the API. What changes with every heartbeat is left out, so that a quiet cluster sends nothing."""
+
+import zlib
+from typing import Any
+
+import orjson
+
+from kubette.apimachinery import meta
+
+Object = dict[str, Any]
+Thing = dict[str, Any]
+
+POOL_LABEL = "kubette.io/pool"
+MESSAGE_CHARACTERS_MAX = 400
+_ON_ITS_WAY = ("Pending", "ContainerCreating", "PodInitializing", "Terminating", "SchedulingGated")
+
+
+def key(kind: str, obj: Object) -> str:
+    return f"{kind}/{meta.key(obj)}"
+
+
+def of(kind: str, obj: Object) -> Thing:
+    """`kind` is in lower case, as kubectl takes it."""
+    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    summarize = {"pod": _pod, "node": _node, "service": _service, "lease": _lease}.get(kind, _workload)
+    return {"kind": kind, "name": meta.name(obj), "namespace": meta.namespace(obj), **summarize(obj, spec, status)}
+
+
+def _pod(pod: Object, spec: Object, status: Object) -> Thing:
+    statuses = status.get("containerStatuses") or []
+    word, message = _pod_status(pod, status)
+    is_ready = meta.is_condition_true(pod, "Ready")
+    if word == "Running":
+        health = "ok" if is_ready else "waiting"
+    elif word == "Completed":
+        health = "done"
+    else:
+        health = "waiting" if word.removeprefix("Init:") in _ON_ITS_WAY else "failing"
+    owner, disruption = meta.controller_of(pod), meta.condition(pod, "DisruptionTarget") or {}
+    return {
+        "node": spec.get("nodeName", ""),
+        "status": word,
+        "message": message[:MESSAGE_CHARACTERS_MAX],
+        "health": health,
+        "ready": f"{sum(bool(each.get('ready')) for each in statuses)}/{len(spec.get('containers') or ())}",
+        "restarts": sum(each.get("restartCount", 0) for each in statuses),
+        "address": status.get("podIP", ""),
+        "owner": f"{owner['kind'].lower()}/{owner['name']}" if owner else "",
+        "containers": [each["name"] for each in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))],
+        "evicted": disruption.get("reason", "") if disruption.get("status") == "True" else "Evicted" if word == "Evicted" else "",
+    }
+
+
+def _pod_status(pod: Object, status: Object) -> tuple[str, str]:
+    """The word that kubectl prints as its status, or Unschedulable; and what is said of it."""
+    if meta.is_being_deleted(pod):
+        return "Terminating", ""
+    if status.get("phase") == "Succeeded":
+        return "Completed", ""
+    if status.get("reason"):
+        return status["reason"], status.get("message", "")
+    scheduled = meta.condition(pod, "PodScheduled") or {}
+    if scheduled.get("status") == "False":
+        return scheduled.get("reason") or "Pending", scheduled.get("message", "")
+    for prefix, field in (("Init:", "initContainerStatuses"), ("", "containerStatuses")):
+        for container in status.get(field) or ():
+            state = container.get("state") or {}
+            if waiting := state.get("waiting"):
+                return prefix + (waiting.get("reason") or "Pending"), waiting.get("message", "")
+            if (ended := state.get("terminated")) and ended.get("exitCode"):
+                return prefix + (ended.get("reason") or "Error"), f"{container['name']} ended with exit code {ended['exitCode']}"
+    return status.get("phase") or "Pending", ""
+
+
+def _node(node: Object, spec: Object, status: Object) -> Thing:
+    return {
+        "ready": meta.is_condition_true(node, "Ready"),
+        "cordoned": bool(spec.get("unschedulable")),
+        "pool": meta.labels(node).get(POOL_LABEL, ""),
+        "taints": [f"{taint['key']}:{taint['effect']}" for taint in spec.get("taints") or ()],
+        "version": (status.get("nodeInfo") or {}).get("kubeletVersion", ""),
+    }
+
+
+def _workload(obj: Object, spec: Object, status: Object) -> Thing:
+    template = spec.get("template") or {}
+    return {
+        "wanted": spec.get("replicas", status.get("desiredNumberScheduled", 0)),
+        "ready": status.get("readyReplicas", status.get("numberReady", 0)),
+        "images": [each.get("image", "") for each in (template.get("spec") or {}).get("containers") or ()],
+        "template": zlib.crc32(orjson.dumps(template, option=orjson.OPT_SORT_KEYS)),
+    }
+
+
+def _service(service: Object, spec: Object, status: Object) -> Thing:
+    ports = [f"{port['port']}" + (f":{port['nodePort']}" if port.get("nodePort") else "") for port in spec.get("ports") or ()]
+    return {"type": spec.get("type", ""), "address": spec.get("clusterIP", ""), "ports": ports}
+
+
+def _lease(lease: Object, spec: Object, status: Object) -> Thing:
+    holder = spec.get("holderIdentity") or ""
+    return {"holder": holder, "machine": holder.partition("_")[0]}
