@@ -26,8 +26,7 @@ def run(options: Any) -> int:
         spec.check_name(each)
     source, place = layout.of(options.name), layout.of(name)
     original = source.load()
-    if place.exists():
-        raise CommandError(f'cluster "{name}" already exists; remove it with "kubette down --name {name} --purge", or choose another name')
+    _check_free(place)
     host_checks.check_folder(layout.home())
     kubeconfig_file.check_writable(kubeconfig_file.default_path(dict(os.environ)))
     up.check_host(original)
@@ -37,6 +36,7 @@ def run(options: Any) -> int:
     own_python.enter(place.python)
     progress = Progress()
     with up.locked(place):
+        _check_free(place)  # again: a failure removes what has this name
         progress.say(f'Forking cluster "{original.name}" as "{name}" ...')
         try:
             # The original's lock: it is neither half started nor started meanwhile.
@@ -48,3 +48,9 @@ def run(options: Any) -> int:
         up.boot(place, cluster, hollow_nodes.read(place, cluster, ""), api_socket, progress, purge_on_failure=True)
     up.announce(place, cluster, progress)
     return 0
+
+
+def _check_free(place: layout.Layout) -> None:
+    if place.exists():
+        name = place.root.name
+        raise CommandError(f'cluster "{name}" already exists; remove it with "kubette down --name {name} --purge", or choose another name')

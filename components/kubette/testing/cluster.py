@@ -81,6 +81,8 @@ class Cluster:
     def kubette(self, verb: str, *args: Word) -> str:
         """Any command that takes --name: kubette("load", "image.tar"). Answers what it printed."""
         __tracebackhide__ = True
+        if verb == "fork":
+            raise ClusterError("a cluster of that command would outlive the test: use cluster.fork()")
         return Program("kubette", [sys.executable, "-P", "-m", "kubette.cli"], self.env)(verb, f"--name={self.name}", *args)
 
     def revision(self) -> int:

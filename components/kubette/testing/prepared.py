@@ -18,7 +18,7 @@ from kubette.machines import layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import runs
 
-AGE_S_MAX = 12 * 3600.0  # what a new cluster has does not last: its bootstrap token and the tokens of its pods
+AGE_S_MAX = 12 * 3600.0  # a test may join a node with the bootstrap token, which lasts a day
 
 
 class States:

@@ -1,0 +1,138 @@
+"""The plugin as its users meet it: pytest is run on projects of theirs, the example and the manual's among them. All share one home, and so the prepared states."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import psutil
+import pytest
+
+from harness.documentation import ROOT, blocks
+from harness.eventually import eventually
+
+EXAMPLE = ROOT / "manifests/examples/widget-operator"
+WAITS = """
+import pathlib, signal
+
+def test_it(kubette_cluster, chaos):
+    cluster = kubette_cluster()
+    cluster.start("sleep", "600")
+    chaos.pause("kube-scheduler")
+    pathlib.Path("ready").write_text(cluster.name)
+    signal.pause()
+"""
+FAILS = """
+def test_fails(kubette_cluster, kubectl, chaos):
+    cluster = kubette_cluster(scope="session")
+    cluster.start("sh", "-c", "echo on the $0; exit 3", "host").process.wait()
+    with cluster.watch("pods", "talker") as events:
+        kubectl("run", "talker", "--image=busybox", "--restart=Never", "--", "sh", "-c", "echo last $0", "words")
+        events.until(lambda event: event.status.get("phase") == "Succeeded")
+    chaos.pause("kube-scheduler")
+    kubectl("get", "nonsense")
+
+
+def test_the_next_finds_it_healed(kubette_cluster, chaos):
+    assert kubette_cluster(scope="session").get("pod", "talker")
+    assert chaos.in_force() == []
+"""
+
+
+@pytest.fixture(scope="module")
+def home() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="kubette-plugin-") as folder:
+        yield Path(folder)
+
+
+def start_pytest(project: Path, home: Path, *args: str) -> subprocess.Popen[str]:
+    (project / "pytest.ini").touch()
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    environment |= {"KUBETTE_HOME": str(home), "KUBECONFIG": str(project / "untouched")}
+    command = [sys.executable, "-m", "pytest", "-q", *args]
+    return subprocess.Popen(command, cwd=project, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, process_group=0)
+
+
+def run_pytest(project: Path, home: Path, *args: str) -> str:
+    printed = start_pytest(project, home, *args).communicate()[0]
+    assert left_in(home) == [], printed
+    assert not (project / "untouched").exists()
+    return printed
+
+
+def left_in(home: Path) -> list[Path]:
+    return [*home.glob("pytest-*"), *home.glob(".pytest/runs/*")]
+
+
+def is_alive(process: psutil.Process) -> bool:
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
+def start_waiting(project: Path, home: Path) -> tuple[subprocess.Popen[str], list[psutil.Process]]:
+    """A pytest in the middle of a test, and all that it has started."""
+    (project / "test_waits.py").write_text(WAITS)
+    running = start_pytest(project, home, "test_waits.py")
+    eventually(lambda: (project / "ready").exists() or running.poll() is not None, timeout_s=400)
+    assert running.poll() is None, running.communicate()[0]
+    started = psutil.Process(running.pid).children(recursive=True)
+    assert {"sleep", "etcd"} <= {process.name() for process in filter(is_alive, started)}
+    return running, started
+
+
+def test_the_operator_of_the_example_survives_a_new_leader(tmp_path: Path, home: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
+    printed = run_pytest(tmp_path, home, "tests/test_failover.py")
+    assert "1 passed" in printed, printed
+
+
+def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path: Path, home: Path) -> None:
+    for number, text in enumerate(text for language, text in blocks("docs/operators.md") if language == "python"):
+        (tmp_path / f"test_manual_{number}.py").write_text(text)
+    (tmp_path / "test_report.py").write_text(FAILS)
+    printed = run_pytest(tmp_path, home, "--numprocesses=2", "--dist=loadfile")
+    assert "1 failed, 3 passed" in printed, printed
+    for told in (
+        "kubectl get nonsense: exit code 1",
+        "Successfully assigned default/talker",
+        "hit: kubette chaos pause kube-scheduler",
+        "last words",
+        "on the host\n(exit code 3)",
+        "kube-apiserver: ",
+    ):
+        assert told in printed, printed
+
+
+def test_nothing_is_left_of_a_pytest_that_is_killed(tmp_path: Path, home: Path) -> None:
+    running, started = start_waiting(tmp_path, home)
+    os.killpg(running.pid, signal.SIGKILL)
+    running.communicate()
+    eventually(lambda: [*left_in(home), *filter(is_alive, started)], lambda left: not left)
+
+
+@pytest.mark.long
+def test_the_next_run_removes_what_a_killed_keeper_left_and_replaces_a_damaged_state(tmp_path: Path, home: Path) -> None:
+    running, started = start_waiting(tmp_path, home)
+    next(process for process in started if "kubette: keeper" in " ".join(process.cmdline())).kill()
+    running.kill()
+    running.communicate()
+    assert left_in(home)
+    for damaged in home.glob(".pytest/prepared/*/*/cluster.json"):
+        damaged.write_text("{")
+    (tmp_path / "test_next.py").write_text("def test_it(kubectl): assert 'Ready' in kubectl('get', 'nodes')")
+    printed = run_pytest(tmp_path, home, "test_next.py")
+    assert "1 passed" in printed, printed
+    eventually(lambda: list(filter(is_alive, started)), lambda left: not left)
+
+
+@pytest.mark.long
+def test_the_other_tests_of_the_example_pass(tmp_path: Path, home: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
+    printed = run_pytest(tmp_path, home, "tests/test_widgets.py")
+    assert "2 passed" in printed, printed
