@@ -1,0 +1,114 @@
+"""The cluster's clock, as one story on a cluster of its own: time cannot be given back. What is waited for here takes a day, or a year, without it."""
+
+import json
+import re
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.eventually import eventually
+
+pytestmark = pytest.mark.long  # docs/clock.md tells the short form of it in every run
+
+ETCDCTL = "cd /etc/kubernetes/pki/etcd && etcdctl --cacert=ca.crt --cert=server.crt --key=server.key"
+DAY_S = 86400
+
+
+@pytest.fixture(scope="module")
+def own(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
+    made = new_cluster("clock")
+    made.up("--workers=1")
+    made.kubectl.wait("create", "serviceaccount/default")
+    yield made
+    made.remove()
+
+
+def offset_s(cluster: Cluster) -> float:
+    return float(json.loads(cluster("clock", "-o", "json"))["offsetSeconds"])
+
+
+def undisturbed(cluster: Cluster) -> list[Any]:
+    """What no step may change: who leads, since when the control plane is Ready, its containers, etcd's term."""
+    kubectl = cluster.kubectl.in_namespace("kube-system")
+    return [
+        kubectl.jsonpath("{.items[*].spec.holderIdentity}", "leases", "kube-scheduler", "kube-controller-manager"),
+        kubectl.jsonpath('{.status.conditions[?(@.type=="Ready")].lastTransitionTime}', "node/controlplane"),
+        cluster.typed("controlplane", "crictl ps --quiet --name 'etcd|kube-(apiserver|scheduler|controller)' | sort"),
+        json.loads(cluster.typed("controlplane", f"{ETCDCTL} endpoint status -w json"))[0]["Status"]["raftTerm"],
+    ]
+
+
+def test_a_day_passes_for_schedules_back_offs_tokens_and_date(own: Cluster) -> None:
+    kubectl = own.kubectl
+    kubectl("create", "cronjob", "daily", "--image=busybox", "--schedule=@daily", "--", "date", "+%s")
+    token = kubectl("create", "token", "default").strip()
+    review = json.dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}})
+    assert json.loads(kubectl("create", "-f", "-", "-o", "json", stdin=review))["status"]["authenticated"]
+    kubectl("run", "crashing", "--image=busybox", "--", "false")
+    began = int(own.on("node01", "date", "+%s"))
+
+    assert "Offset:  +1d\n" in own("clock", "+1d")
+
+    assert int(own.on("node01", "date", "+%s")) >= began + DAY_S
+    assert "expired" in json.loads(kubectl("create", "-f", "-", "-o", "json", stdin=review))["status"]["error"]
+    job = eventually(lambda: kubectl("get", "jobs", "-o", "name").split())[0]
+    kubectl.wait("condition=Complete", job)
+    assert int(kubectl("logs", job)) >= began + DAY_S
+    own("clock", "--speed=300")
+    eventually(lambda: int(kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod/crashing") or 0) >= 5)  # 150 s of back-off
+    own("clock", "--speed=1")
+    kubectl("delete", "cronjob/daily", "pod/crashing", "--wait=false")
+
+
+def test_five_minutes_evict_from_a_dead_node_and_end_a_lease_and_disturb_nobody_who_lives(own: Cluster) -> None:
+    kubectl = own.kubectl
+    patient = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "tolerationSeconds": 3600, "effect": "NoExecute"}
+    kubectl("run", "usual", "--image=nginx")
+    kubectl("run", "patient", "--image=nginx", "--overrides", json.dumps({"spec": {"tolerations": [patient]}}))
+    kubectl.wait("condition=Ready", "pod/usual", "pod/patient")
+    lease = own.typed("controlplane", f"{ETCDCTL} lease grant 280").split()[1]
+    before = undisturbed(own)
+
+    own("machine", "kill", "node01")
+    own("clock", "+5m")
+
+    kubectl.wait("condition=DisruptionTarget", "pod/usual", timeout_s=120)
+    eventually(lambda: "already expired" in own.typed("controlplane", f"{ETCDCTL} lease timetolive {lease}"))
+    assert not kubectl.jsonpath("{.metadata.deletionTimestamp}", "pod/patient")
+    own("clock", "+1h")
+    kubectl.wait("condition=DisruptionTarget", "pod/patient")
+    assert undisturbed(own) == before
+
+
+def test_a_year_ends_the_certificates_and_their_renewal_heals(own: Cluster) -> None:
+    if "running" not in [machine["state"] for machine in own.status()["machines"] if machine["name"] == "node01"]:
+        own("machine", "start", "node01")
+    own.kubectl.wait("condition=Ready", "nodes", "--all")
+
+    stepped = own.run("clock", "+1y")
+
+    assert re.fullmatch(r"warning: \d+ certificates have ended.*\n", stepped.stderr)  # the kubelets have renewed theirs on the way
+    assert "You must be logged in to the server" in own.kubectl.refused("get", "nodes")
+    assert re.search(r"^apiserver .* <invalid> ", own.on("controlplane", "kubeadm", "certs", "check-expiration"), re.MULTILINE)
+    own.on("node01", "systemctl", "restart", "kubelet")
+    refusal = "tls: failed to verify certificate: x509: certificate has expired or is not yet valid: current time"
+    eventually(lambda: refusal in own("logs", "node01", "kubelet"))
+
+    own.on("controlplane", "kubeadm", "certs", "renew", "all")
+    own("machine", "reboot", "controlplane")
+    own.kubeconfig.write_text(own("kubeconfig"))
+    eventually(lambda: own.kubectl.run("run", "healed", "--image=nginx").returncode == 0)
+    own.kubectl.wait("condition=Ready", "pod/healed", timeout_s=120)
+
+
+def test_a_cluster_whose_certificates_ended_while_it_was_down_comes_up_at_its_own_time(own: Cluster) -> None:
+    own("clock", "--speed=10")
+    before = offset_s(own)
+    own("down")
+    assert "Speed:   1\n" in own("clock", "+11y")
+    assert "certificates that had ended" in own.up()
+    assert offset_s(own) >= before + 11 * 365 * DAY_S
+    own.kubectl("create", "deployment", "later", "--image=nginx")
+    own.kubectl.wait("condition=Available", "deployment/later", timeout_s=120)
