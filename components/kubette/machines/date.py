@@ -19,8 +19,9 @@ _OTHER_TIME = ("-f", "--file", "-r", "--reference", "-s", "--set", "--resolution
 
 
 def script(real: str, python: str) -> str:
+    """Under libfaketime the host's program has the cluster's time already."""
     date = shlex.quote(real)
-    return f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] || exec {date} "$@"\nexec {shlex.quote(python)} -P -m {__name__} {date} "$@"\n'
+    return f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] && [ -z "$FAKETIME_TIMESTAMP_FILE" ] || exec {date} "$@"\nexec {shlex.quote(python)} -P -m {__name__} {date} "$@"\n'
 
 
 def main(real: str, words: Sequence[str]) -> None:
