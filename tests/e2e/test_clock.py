@@ -14,6 +14,7 @@ pytestmark = pytest.mark.long  # docs/clock.md tells the short form of it in eve
 
 ETCDCTL = "cd /etc/kubernetes/pki/etcd && etcdctl --cacert=ca.crt --cert=server.crt --key=server.key"
 DAY_S = 86400
+EVICTED = "jsonpath={.metadata.deletionTimestamp}"
 
 
 @pytest.fixture(scope="module")
@@ -74,11 +75,11 @@ def test_five_minutes_evict_from_a_dead_node_and_end_a_lease_and_disturb_nobody_
     own("machine", "kill", "node01")
     own("clock", "+5m")
 
-    kubectl.wait("condition=DisruptionTarget", "pod/usual", timeout_s=120)
+    kubectl.wait(EVICTED, "pod/usual", timeout_s=120)
     eventually(lambda: "already expired" in own.typed("controlplane", f"{ETCDCTL} lease timetolive {lease}"))
     assert not kubectl.jsonpath("{.metadata.deletionTimestamp}", "pod/patient")
     own("clock", "+1h")
-    kubectl.wait("condition=DisruptionTarget", "pod/patient")
+    kubectl.wait(EVICTED, "pod/patient")
     assert undisturbed(own) == before
 
 
