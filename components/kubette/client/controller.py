@@ -61,7 +61,7 @@ class Controller:
         self._caches = list(caches)
         self._workers = workers
         self._clock = clock
-        self._queue_clock = cluster_time.ClusterClock(clock) if on_cluster_time else clock
+        self._lead_s = cluster_time.lead_s if on_cluster_time else lambda: 0.0
         self._timeout = cluster_time.timeout if on_cluster_time else asyncio.timeout
         self.queue = WorkQueue(backoff)
         self._wake = asyncio.Event()
@@ -74,6 +74,10 @@ class Controller:
         if metrics is not None:
             self.queue.on_add = self._count_add
             metrics.follow(name, lambda: len(self.queue), self._begun)
+
+    def _now(self) -> float:
+        """The queue's time."""
+        return self._clock.monotonic() + self._lead_s()
 
     def _count_add(self, key: str) -> None:
         assert self._metrics is not None
@@ -89,7 +93,7 @@ class Controller:
         self.enqueue_key(key_of(obj))
 
     def enqueue_after(self, key: str, delay_s: float) -> None:
-        self.queue.add_after(key, delay_s, self._queue_clock.monotonic())
+        self.queue.add_after(key, delay_s, self._now())
         self._wake.set()
 
     def statistics(self) -> dict[str, int]:
@@ -103,7 +107,7 @@ class Controller:
         async with Scope() as scope:
             while True:
                 self._wake.clear()
-                self.queue.advance(self._queue_clock.monotonic())
+                self.queue.advance(self._now())
                 while self._active < self._workers and (key := self.queue.get_nowait()) is not None:
                     self._active += 1
                     scope.start(self._process(key), f"{self.name} {key}")
@@ -115,7 +119,7 @@ class Controller:
             await self._wake.wait()
             return
         try:
-            async with self._timeout(max(0.0, due - self._queue_clock.monotonic())):
+            async with self._timeout(max(0.0, due - self._now())):
                 await self._wake.wait()
         except TimeoutError:
             pass
@@ -124,19 +128,20 @@ class Controller:
         began = self._begun[key] = self._clock.monotonic()
         if self._metrics is not None:
             self._metrics.waited.observe(began - self._waiting.pop(key, began), self.name)
+        lead_s = self._lead_s()
         try:
             result = await self._reconcile(key)
         except Exception as error:
             self._counts["error"] += 1
             if self._metrics is not None:
                 self._metrics.retries.inc(self.name)
-            delay_s = self.queue.add_rate_limited(key, self._queue_clock.monotonic())
+            delay_s = self.queue.add_rate_limited(key, self._now())
             self._report(key, error, delay_s)
         else:
             self._counts["success"] += 1
             self.queue.forget(key)
             if result is not None and result.requeue_after_s is not None:
-                self.queue.add_after(key, result.requeue_after_s, self._queue_clock.monotonic())
+                self.queue.add_after(key, cluster_time.less_skipped(result.requeue_after_s, self._lead_s() - lead_s), self._now())
         finally:
             del self._begun[key]
             if self._metrics is not None:

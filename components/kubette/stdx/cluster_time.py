@@ -28,6 +28,11 @@ def lead_s() -> float:
     return 0.0 if setting is UNSET else setting.lead_at(SYSTEM_CLOCK.host_wall())
 
 
+def less_skipped(delay_s: float, skipped_s: float) -> float:
+    """For a delay that was reckoned at some moment of a piece of work, during which time was skipped: better too early than a step too late."""
+    return max(delay_s - skipped_s, min(delay_s, HURRIED_S_MIN))
+
+
 class ClusterClock:
     """A clock whose `monotonic` takes the cluster's steps and speed."""
 

@@ -96,11 +96,14 @@ async def test_what_is_written_into_the_bell_rings_once(dial: ClusterClock) -> N
         await step(dial, HOUR_S)
 
 
-async def test_a_controller_is_called_again_when_its_time_was_skipped(dial: ClusterClock) -> None:
-    calls = asyncio.Queue[float]()
+@pytest.mark.parametrize("is_in_work", [False, True])
+async def test_a_controller_is_called_again_when_its_time_was_skipped(dial: ClusterClock, is_in_work: bool) -> None:
+    calls, stepped = asyncio.Queue[float](), asyncio.Event()
 
     async def reconcile(key: str) -> Result:
         calls.put_nowait(SYSTEM_CLOCK.wall())
+        if is_in_work:
+            await stepped.wait()
         return Result(HOUR_S)
 
     async with following() as scope:
@@ -109,6 +112,7 @@ async def test_a_controller_is_called_again_when_its_time_was_skipped(dial: Clus
         controller.enqueue_key("a")
         first = await calls.get()
         await step(dial, HOUR_S)
+        stepped.set()
         assert await calls.get() - first >= HOUR_S
 
 

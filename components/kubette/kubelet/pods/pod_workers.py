@@ -191,7 +191,7 @@ class PodWorkers:
         worker.started, is_first = True, True
         while worker.termination is None:
             worker.wake.clear()
-            began = SYSTEM_CLOCK.monotonic()
+            began, lead_s = SYSTEM_CLOCK.monotonic(), cluster_time.lead_s()
             outcome = await self._step(worker, lambda: self._syncer.sync_pod(worker.pod), SyncOutcome(after_s=TRANSIENT_RETRY_S))
             if self._measures is not None:
                 self._measures.stepped(SYSTEM_CLOCK.monotonic() - began, is_first)
@@ -202,7 +202,7 @@ class PodWorkers:
                 worker.termination = Termination()
                 break
             after_s = outcome.after_s if isinstance(outcome, SyncOutcome) and outcome.after_s is not None else self._resync_s
-            await _wait(worker.wake, min(after_s, self._resync_s))
+            await _wait(worker.wake, cluster_time.less_skipped(min(after_s, self._resync_s), cluster_time.lead_s() - lead_s))
         termination = worker.termination
         worker.phase = Phase.TERMINATING
         await self._until_done(worker, lambda: self._syncer.sync_terminating_pod(worker.pod, termination))
