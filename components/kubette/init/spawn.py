@@ -8,6 +8,7 @@ What goes wrong before the program runs is reported through a close-on-exec pipe
 without a report means that the program is running.
 """
 
+import ctypes
 import gc
 import io
 import json
@@ -24,6 +25,7 @@ from kubette.init.sandbox_settings import Sandbox
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
+_PR_SET_DUMPABLE = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,6 +206,8 @@ def _become_user(request: Request) -> None:
         os.setresuid(account.pw_uid, account.pw_uid, account.pw_uid)
     except OSError as error:
         raise _StepFailed("USER", 217, f"Failed to change to user {request.user}: {error.strerror}") from None
+    # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of an ordinary user's machines.
+    ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0)
 
 
 def _execute(request: Request) -> NoReturn:
