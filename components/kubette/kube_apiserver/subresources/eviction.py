@@ -38,8 +38,29 @@ async def create(call: Call) -> Answer:
             raise status.internal("This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")
         if budgets:
             await _spend(call, budgets[0], pod, deleting.dry_run)
+    if not deleting.dry_run:
+        deleting = await _mark(call, deleting)
     await delete.delete(call, deleting)
     return render.plain(call, status.success(), 201)
+
+
+async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOptions:
+    """Say in the pod why it goes: a Job's failure policy reads that. Answers the options, whose precondition this write must not break."""
+    store = call.resource.store
+    assert store is not None
+
+    async def change(pod: Object) -> Object | Remove:
+        delete.check_preconditions(call, pod, deleting)
+        old = meta.condition(pod, "DisruptionTarget") or {}
+        since = old.get("lastTransitionTime") if old.get("status") == "True" else call.core.now()
+        new = {"type": "DisruptionTarget", "status": "True", "lastProbeTime": None, "lastTransitionTime": since}
+        new |= {"reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting"}
+        conditions = pod.setdefault("status", {}).get("conditions") or []
+        pod["status"]["conditions"] = [new if each is old else each for each in conditions] if old else [*conditions, new]
+        return pod
+
+    marked = (await store.update(call.info.namespace, call.info.name, change)).object()
+    return replace(deleting, resource_version=meta.resource_version(marked)) if deleting.resource_version else deleting
 
 
 def can_ignore_budget(pod: Object) -> bool:
