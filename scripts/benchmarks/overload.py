@@ -21,6 +21,8 @@ import uvloop
 from benchmarks import control_planes
 from benchmarks.apiserver import CLIENTS, Row
 
+Rates = Counter[str]
+
 TIMES = 10
 SEATS_AND_QUEUES = 600  # so many of the flood's clients wait inside the server, and ask nothing meanwhile
 CLIENTS_MAX = 5000
@@ -34,8 +36,8 @@ LEASES = {
 }
 
 
-async def _flood(url: str, token: str, clients: int, seconds: float, began: Any) -> Counter[str]:
-    """Answers by their code; a 429 without Retry-After counts apart."""
+async def _flood(url: str, token: str, clients: int, seconds: float, began: Any) -> Rates:
+    """Answers a second, by their code; a 429 without Retry-After counts apart."""
     where, body, answers = urlsplit(url), orjson.dumps(POD), Counter[str]()
     head = f"POST /api/v1/namespaces/default/pods?dryRun=All HTTP/1.1\r\nHost: {where.netloc}\r\nAuthorization: Bearer {token}\r\n"
     request = f"{head}Impersonate-User: flood\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
@@ -66,11 +68,15 @@ async def _flood(url: str, token: str, clients: int, seconds: float, began: Any)
     connections = await asyncio.gather(*(connect() for _ in range(clients)))
     began.set()
     tasks = [asyncio.create_task(client(*connection, number / CLIENTS_MAX)) for number, connection in enumerate(connections)]
+    since = time.monotonic()
     await asyncio.sleep(seconds)
+    while answers.total() < CLIENTS:  # noqa: ASYNC110  # on a busy machine
+        await asyncio.sleep(0.1)
+    took_s = time.monotonic() - since
     for task, (_, writer) in zip(tasks, connections, strict=True):
         task.cancel()
         writer.transport.abort()
-    return answers
+    return Counter({code: count / took_s for code, count in answers.items()})
 
 
 async def _answer(reader: asyncio.StreamReader) -> tuple[str, dict[bytes, bytes]]:
@@ -84,7 +90,7 @@ async def _answer(reader: asyncio.StreamReader) -> tuple[str, dict[bytes, bytes]
     return first.split()[1].decode(), headers
 
 
-def _run_flood(*arguments: Any) -> Counter[str]:
+def _run_flood(*arguments: Any) -> Rates:
     return uvloop.run(_flood(*arguments))
 
 
@@ -108,15 +114,15 @@ async def _figures(is_real: bool, seconds: float, clients_max: int) -> list[tupl
     with control_planes.running(is_real, *flags) as plane, ProcessPoolExecutor(1, spawn) as pool, spawn.Manager() as manager:
         server, process, began = plane.server, psutil.Process(plane.server.process.pid), manager.Event()
 
-        def flood(clients: int, for_s: float) -> asyncio.Future[Counter[str]]:
+        def flood(clients: int, for_s: float) -> asyncio.Future[Rates]:
             began.clear()
             return loop.run_in_executor(pool, _run_flood, server.url, server.token, clients, for_s, began)
 
         async def capacity() -> float:
             answers = await flood(CLIENTS, CAPACITY_S)
             if not answers["201"]:
-                raise SystemExit(f"no pod was taken within {CAPACITY_S:g} s; answers: {dict(answers)}")
-            return answers["201"] / CAPACITY_S
+                raise SystemExit(f"no pod was taken; the answers were {', '.join(answers)}")
+            return answers["201"]
 
         await capacity()  # what is loaded at its first use
         before, resident_before = await capacity(), process.memory_info().rss
@@ -132,10 +138,10 @@ async def _figures(is_real: bool, seconds: float, clients_max: int) -> list[tupl
         await asyncio.sleep(RECOVERY_S)
         return [
             (Row("capacity, 32 clients", "1/s"), before),
-            (Row("asked, of the capacity", "%"), 100 * answers.total() / seconds / before),
-            (Row("served, of the capacity", "%"), 100 * answers["201"] / seconds / before),
-            (Row("429 with Retry-After", "1/s"), answers["429"] / seconds),
-            (Row("any other answer", "1/s"), (answers.total() - answers["201"] - answers["429"]) / seconds),
+            (Row("asked, of the capacity", "%"), 100 * answers.total() / before),
+            (Row("served, of the capacity", "%"), 100 * answers["201"] / before),
+            (Row("429 with Retry-After", "1/s"), answers["429"]),
+            (Row("any other answer", "1/s"), sum(rate for code, rate in answers.items() if code not in ("201", "429"))),
             *((Row(f"{title}, p99", "s", most=1.0), took_s) for title, took_s in zip(LEASES, slowest_s, strict=True)),
             (Row("resident before", "MB"), resident_before / 2**20),
             (Row("resident at most", "MB"), resident_max / 2**20),
