@@ -162,3 +162,13 @@ async def test_a_job_that_is_deleted_without_a_policy_leaves_its_pods(api: Api) 
     assert "orphan" in answer.body["metadata"]["finalizers"]
     assert answer.warnings[0].startswith("child pods are preserved by default when jobs are deleted")
     assert (await api("DELETE", f"{jobs}/a", {"propagationPolicy": "Background"})).warnings == []
+
+
+async def test_a_name_that_a_deleted_object_still_holds_is_told_so(api: Api) -> None:
+    maps, held = "/api/v1/namespaces/default/configmaps", {"metadata": {"name": "held", "finalizers": ["example.com/a"]}}
+    await api("POST", maps, held)
+    assert (await api("POST", maps, held)).body["message"] == 'configmaps "held" already exists'
+    await api("DELETE", f"{maps}/held")
+    for query in ({}, {"dryRun": "All"}):
+        refused = (await api("POST", maps, held, query=query)).body
+        assert (refused["reason"], refused["message"]) == ("AlreadyExists", 'object is being deleted: configmaps "held" already exists')

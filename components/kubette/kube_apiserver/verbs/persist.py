@@ -46,12 +46,29 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
         obj = await call.resource.codec.to_storage(obj)
     if call.resource.strategy.verbatim:
         obj = await verbatim.for_storage(call, obj, is_new=True)
-    if not dry_run:
-        work = store.create(namespace, name, obj, ttl_of(call))
-        return await call.resource.read_one(await _measured(call, work))
-    if await store.find(namespace, name) is not None:
-        raise status.already_exists(store.kind.group_resource, name)
-    return await call.resource.read_one(dry_record(store, obj))
+    if dry_run:
+        if (found := await store.find(namespace, name)) is not None:
+            raise _taken(store, name, found)
+        return await call.resource.read_one(dry_record(store, obj))
+    try:
+        made = await _measured(call, store.create(namespace, name, obj, ttl_of(call)))
+    except status.ApiError as error:
+        if not status.is_already_exists(error):
+            raise
+        try:
+            found = await store.find(namespace, name)
+        except status.ApiError:
+            raise error from None  # what cannot be read is there all the same
+        raise _taken(store, name, found) from None
+    return await call.resource.read_one(made)
+
+
+def _taken(store: Store, name: str, by: Record | None) -> status.ApiError:
+    """Whoever has just deleted the object learns why its name is not free yet."""
+    error = status.already_exists(store.kind.group_resource, name)
+    if by is None or not meta.is_being_deleted(by.shared()):
+        return error
+    return status.ApiError(error.code, error.reason, f"object is being deleted: {error.message}", error.details)
 
 
 async def update(call: Call, change: Update, dry_run: bool, create: bool = False) -> Record:

@@ -43,12 +43,18 @@ async def _stored(call: Call) -> str:
     return with_blanks(found.data, call.resource.strategy.verbatim) if found is not None else ""
 
 
+def _unmanaged(obj: Object) -> Object:
+    return obj | {"metadata": obj["metadata"] | {"managedFields": None}}
+
+
 async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
     """Of an update that leaves the meaning as it is: another is the strategy's to refuse. Protobuf is answered without blanks, so it may come back so."""
     name = call.resource.strategy.verbatim
-    is_protobuf = call.request.headers.get("Content-Type", "").startswith(bodies.PROTOBUF)
-    if obj.get(name) != old.get(name) or is_protobuf or call.spelling == await _stored(call):
+    sent_as = call.request.headers.get("Content-Type", "")
+    if obj.get(name) != old.get(name) or sent_as.startswith(bodies.PROTOBUF) or call.spelling == await _stored(call):
         return []
+    if sent_as.startswith("application/apply-patch") and _unmanaged(obj) == _unmanaged(old):
+        return []  # an apply that changes nothing encodes nothing
     return [field_errors.invalid(name, obj.get(name), field_errors.IMMUTABLE)]
 
 

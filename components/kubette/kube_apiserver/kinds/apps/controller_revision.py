@@ -19,8 +19,8 @@ class ControllerRevisionStrategy(Strategy):
             errors.append(field_errors.required("data", "data is mandatory"))
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> list[FieldError]:
-        return immutable(obj.get("data"), old.get("data"), "data")
+    def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
+        return not_negative(obj.get("revision"), "revision") + immutable(obj.get("data"), old.get("data"), "data")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         owner = meta.controller_of(obj)

@@ -53,8 +53,7 @@ class PodStrategy(Strategy):
         obj["status"]["qosClass"] = qos.qos_class(obj)
         if context.minor >= _GENERATION_SINCE_MINOR:
             meta.metadata(obj)["generation"] = 1
-        if (obj["spec"].get("terminationGracePeriodSeconds") or 0) < 0:
-            obj["spec"]["terminationGracePeriodSeconds"] = 1
+        _mend_grace_period(obj["spec"])
         gates = (obj.get("spec") or {}).get("schedulingGates")
         if gates:
             obj["status"]["conditions"] = [
@@ -70,6 +69,7 @@ class PodStrategy(Strategy):
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
+        _mend_grace_period(obj.get("spec") or {})
         super().prepare_for_update(obj, old, subresource, context)
         generation = meta.generation(old)
         if generation:
@@ -194,6 +194,11 @@ class PodStrategy(Strategy):
             message = "The pod failed." if phase == "Failed" else "The pod has completed successfully."
             row["conditions"] = [{"type": "Completed", "status": "True", "reason": phase, "message": message}]
         return row
+
+
+def _mend_grace_period(spec: Object) -> None:
+    if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
+        spec["terminationGracePeriodSeconds"] = 1
 
 
 def _tokens_without_account(volumes: Field) -> list[FieldError]:
