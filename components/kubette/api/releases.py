@@ -74,7 +74,7 @@ KUBELET_LINES_BEHIND = 3  # a kubelet may be this much older than its API server
 
 def parse(text: str) -> Release:
     """`v1.37`, `1.37.1`, `v1.37.0-beta.0`; build metadata and vendors' suffixes are left out. Raises ValueError."""
-    matched = re.fullmatch(r"v?(\d+)\.(\d+)(?:\.(\d+))?(?:-(alpha|beta|rc)\.(\d+))?(?:[-+].*)?", text)
+    matched = re.fullmatch(r"v?(\d{1,9})\.(\d{1,9})(?:\.(\d{1,9}))?(?:-(alpha|beta|rc)\.(\d{1,9}))?(?:[-+].*)?", text)
     if matched is None:
         raise ValueError(f"cannot parse version {text!r}: expected the form v1.37.0")
     major, minor, patch, stage, number = matched.groups()

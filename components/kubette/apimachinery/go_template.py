@@ -38,7 +38,10 @@ _DECLARED = re.compile(r"(?:(\$\w+)\s*,\s*)?(\$\w+)\s*:=\s*(.*)", re.S)
 
 def render(template: str, document: Any) -> str:
     """The filled template. Raises GoTemplateError."""
-    return _Body(template).whole()(Here(document, {"$": document}))
+    try:
+        return _Body(template).whole()(Here(document, {"$": document}))
+    except RecursionError:
+        raise GoTemplateError("max expression depth exceeded") from None
 
 
 class _Body:
@@ -215,9 +218,14 @@ def _call(function: str, operands: Sequence[Value]) -> Value:
 
 def _operand(kind: str, word: str) -> Value:
     if kind == "text":
-        text = word[1:-1] if word[0] == "`" else json.loads(word)
+        try:
+            text = word[1:-1] if word[0] == "`" else json.loads(word)
+        except ValueError:
+            raise GoTemplateError("invalid syntax") from None
         return lambda here: text
     if kind == "number":
+        if len(word) > 100:
+            raise GoTemplateError(f'integer overflow: "{word}"')
         number = float(word) if "." in word else int(word)
         return lambda here: number
     if word in ("true", "false", "nil"):

@@ -3,6 +3,7 @@ r"""Pure: JSONPath templates as kubectl and kubeadm have them (client-go's util/
 `{range .items[*]}{.metadata.name}{"\n"}{end}`, `{.status.conditions[?(@.type=="Ready")].status}`, `{.data.a\.b}`, `{..name}`. A field that is not there is empty.
 """
 
+import contextlib
 import json
 import operator
 import re
@@ -26,13 +27,24 @@ _OPERATORS = {"==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": oper
 
 def render(template: str, document: Any) -> str:
     """The filled template. Raises JsonPathError."""
-    shown, _ = _fill(_parts(template), 0, document, document)
-    return shown
+    with _own_errors():
+        return _fill(_parts(template), 0, document, document)[0]
 
 
 def find(template: str, document: Any) -> Values:
     """What the expressions of a template find, one after the other."""
-    return [value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)]
+    with _own_errors():
+        return [value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)]
+
+
+@contextlib.contextmanager
+def _own_errors() -> Iterator[None]:
+    try:
+        yield
+    except JsonPathError:
+        raise
+    except (ValueError, RecursionError):
+        raise JsonPathError("invalid number, text or nesting in the template") from None
 
 
 def _parts(template: str) -> list[tuple[str, bool]]:
