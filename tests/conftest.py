@@ -12,7 +12,7 @@ import hypothesis
 import pytest
 
 from harness import isolation, judges
-from harness.article_table import Table
+from harness.course_table import Table
 
 # The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the machine may be busy.
 hypothesis.settings.register_profile("kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow])

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 from harness import judges
-from harness.article_rows import STYLES
 from harness.cluster import Cluster
+from harness.course_rows import STYLES
 from harness.kubectl import Kubectl
 
 HERE = Path(__file__).parent

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from harness import control_plane
-from harness.article_rows import STYLES
 from harness.cluster import Cluster
+from harness.course_rows import STYLES
 from harness.eventually import eventually
 
 KEY = {"kubeadm": "/etc/kubernetes/pki/ca.key", "systemd": "/var/lib/kubernetes/ca.key"}

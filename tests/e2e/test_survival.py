@@ -1,6 +1,6 @@
 """What may die: each process by kill -9, all machines by a reboot. Nothing acknowledged is lost, no other pod restarts.
 
-The tests share the session's clusters and leave them whole. A single machine without power: article/test_lost_nodes.py.
+The tests share the session's clusters and leave them whole. A single machine without power: course/test_lost_nodes.py.
 """
 
 import json

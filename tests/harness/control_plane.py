@@ -87,7 +87,7 @@ def with_flags(style: str, *flags: str) -> str:
 
 
 def edit(cluster: Cluster, style: str, component: str, script: str, machine: str = "controlplane") -> None:
-    """`sed` on its file. The article's editor is vim."""
+    """`sed` on its file. It stands in for a person with an editor."""
     change(cluster, style, component, f"sed -i '{script}' {file_of(style, component)}", machine)
 
 

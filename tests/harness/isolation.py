@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from xdist.scheduler import LoadScopeScheduling
 
-from harness.article_table import STYLE
+from harness.course_table import STYLE
 
 ROOT = Path(__file__).parents[2]
 CLONE_NEWNET = 0x40000000

@@ -20,12 +20,12 @@ def grace(is_long: bool) -> int:
 
 
 def timings(style: str, is_long: bool) -> str:
-    """The `sed` script that gives the controller manager the article's flags, or the shortened ones."""
+    """The `sed` script that gives the controller manager flags with real minutes, or shortened ones."""
     flags = {"--node-monitor-period": 5 if is_long else 1, "--node-monitor-grace-period": grace(is_long)}
     if style == "kubeadm":
         lines = "".join(f"\\n    - {flag}={value}s" for flag, value in flags.items())
         return f"s/- --leader-elect=true/- --leader-elect=false{lines}/"
-    flags["--pod-eviction-timeout"] = 300 if is_long else TOLERATION_S  # the article's way to say it for all pods that say nothing themselves
+    flags["--pod-eviction-timeout"] = 300 if is_long else TOLERATION_S  # the old way to say it for all pods that say nothing themselves
     return "; ".join(["s/--leader-elect=true/--leader-elect=false/", *(f"s/{flag}=[0-9a-z]*/{flag}={value}s/" for flag, value in flags.items())])
 
 

@@ -1,4 +1,4 @@
-"""The real etcdctl on a machine: in its /usr/local/bin, before ours, as after the article's "download binaries and then extract it"."""
+"""The real etcdctl on a machine: in its /usr/local/bin, before ours, as when somebody has downloaded and unpacked a release."""
 
 import shutil
 

@@ -73,7 +73,7 @@ def test_each_program_knows_the_flags_of_its_unit() -> None:
     assert len(apiserver.etcd_servers) == 3
 
 
-# What the slides of these rows show. `Initializers`, --enable-swagger-ui and --kubelet-https are for the article's own text (tests/e2e/article/test_units.py).
+# What the slides of these rows show. `Initializers`, --enable-swagger-ui and --kubelet-https are for the course's own text (tests/e2e/course/test_units.py).
 SHOWN = {
     "etcd": """--name --cert-file --key-file --peer-cert-file --peer-key-file --trusted-ca-file --peer-trusted-ca-file --peer-client-cert-auth
         --client-cert-auth --initial-advertise-peer-urls --listen-peer-urls --listen-client-urls --advertise-client-urls --initial-cluster-token

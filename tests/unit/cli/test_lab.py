@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from harness.article_rows import ROWS
+from harness.course_rows import ROWS
 from kubette.cli.errors import CommandError
 from kubette.cli.lab import exercise, library, run
 from kubette.cli.lab.session import Session
@@ -25,7 +25,7 @@ DOCUMENT: dict[str, Any] = {
 }
 
 
-def test_there_are_enough_exercises_about_rows_of_the_article_and_every_mark_of_them_is_known() -> None:
+def test_there_are_enough_exercises_about_rows_of_the_course_and_every_mark_of_them_is_known() -> None:
     known = library.load()
     assert len(known) >= 20
     for one in known.values():

@@ -1,4 +1,4 @@
-"""The article's example and the rules around it: what fits, what is best, what is said when nothing fits."""
+"""An example of four nodes and the rules around it: what fits, what is best, what is said when nothing fits."""
 
 from typing import Any
 
@@ -45,7 +45,7 @@ def refusal(subject: dict[str, Any], *nodes: NodeInfo) -> str:
     return str(failure.value)
 
 
-def test_the_articles_example_goes_to_the_node_with_most_left() -> None:
+def test_a_large_pod_goes_to_the_node_with_most_left() -> None:
     nodes = [node("n1", "4"), node("n2", "4"), node("n3", "12"), node("n4", "16")]
     assert fitting(pod("web", "10"), *nodes) == ["n3", "n4"]
     assert best(pod("web", "10"), *nodes) == "n4"

@@ -1,4 +1,4 @@
-"""Rows E14-E16: etcd of several members, each a process of node01 as the article's `controller-0=…,controller-1=…` has them. Of three control planes: test_ha.py.
+"""Rows E14-E16: etcd of several members, each a process of node01 as the course's `controller-0=…,controller-1=…` has them. Of three control planes: test_ha.py.
 
 The members speak plain HTTP on ports of their own; the client is the real one. At the end E11's unit, on two machines and with certificates.
 """

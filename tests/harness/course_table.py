@@ -1,13 +1,13 @@
-"""The table of the article's rows that a run of the tests ends with: row, style, passed or not, seconds."""
+"""The table of the course's rows that a run of the tests ends with: row, style, passed or not, seconds."""
 
 import re
 from collections import defaultdict
 
 import pytest
 
-from harness.article_rows import ROWS, STYLES, rows_of
+from harness.course_rows import ROWS, STYLES, rows_of
 
-HERE = "tests/e2e/article/"
+HERE = "tests/e2e/course/"
 STYLE = re.compile(rf"\[(?:.*-)?({'|'.join(STYLES)})(?:-.*)?\]")
 
 
@@ -28,7 +28,7 @@ class Table:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if not self._outcomes:
             return
-        terminalreporter.section("the article, row by row")
+        terminalreporter.section("the course, row by row")
         for (row, style), seen in sorted(self._outcomes.items(), key=lambda item: (ROWS.index(item[0][0]), item[0][1])):
             terminalreporter.write_line(f"{row}  {style:8} {outcome(seen):22} {sum(seconds for _, seconds in seen):6.1f} s")
         ran = {row for row, _ in self._outcomes}

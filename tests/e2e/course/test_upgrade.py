@@ -1,4 +1,4 @@
-"""Rows U01-U20 and R05, R06, R09: a cluster of v1.30.0 is upgraded by kubeadm, line for line as the article types it. One story: each test goes on where the one before stopped.
+"""Rows U01-U20 and R05, R06, R09: a cluster of v1.30.0 is upgraded by kubeadm, line for line as the course types it. One story: each test goes on where the one before stopped.
 
 While it lasts a service is asked fifty times a second (U01, U02).
 """
@@ -190,7 +190,7 @@ def test_u12_u13_u14_the_line_of_the_repository_decides(lab: Lab) -> None:
     assert lab.typed("controlplane", f"cat {LIST}") == (
         "deb [signed-by=/etc/apt/keyrings/kubernetes-apt-keyring.gpg] https://pkgs.k8s.io/core:/stable:/v1.30/deb/ /\n"
     )
-    lab.typed("controlplane", f"sed -i s/v1.30/v1.31/ {LIST}")  # the article's editor is vim
+    lab.typed("controlplane", f"sed -i s/v1.30/v1.31/ {LIST}")  # in the place of a person with an editor
     lab.typed("controlplane", "apt update")
     assert "   kubeadm | 1.31.0-1.1 | https://pkgs.k8s.io/core:/stable:/v1.31/deb  Packages\n" in lab.typed(
         "controlplane", "apt-cache madison kubeadm"

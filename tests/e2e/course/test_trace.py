@@ -1,4 +1,4 @@
-"""Rows A07 and S01: the article's picture for one pod as it happened, by `kubette trace`; and what the scheduler writes, by the audit log."""
+"""Rows A07 and S01: the course's picture for one pod as it happened, by `kubette trace`; and what the scheduler writes, by the audit log."""
 
 import json
 import re

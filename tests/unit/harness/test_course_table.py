@@ -1,8 +1,8 @@
-"""The article's table: what counts as a row that has passed."""
+"""The course's table: what counts as a row that has passed."""
 
 import pytest
 
-from harness import article_table
+from harness import course_table
 
 
 @pytest.mark.parametrize(
@@ -15,4 +15,4 @@ from harness import article_table
     ],
 )
 def test_the_outcome_of_a_row(outcomes: list[str], said: str) -> None:
-    assert article_table.outcome([(one, 1.0) for one in outcomes]) == said
+    assert course_table.outcome([(one, 1.0) for one in outcomes]) == said

@@ -24,7 +24,7 @@ PKI = {f"pki/{name}.{part}" for name in PAIRS for part in ("crt", "key")} | {"pk
 @pytest.fixture(scope="module")
 def ha(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     """Machines with power and nothing on them."""
-    cluster = new_cluster("article-ha")
+    cluster = new_cluster("course-ha")
     said = cluster.up("--machines-only", "--control-planes=3", "--workers=3")
     assert "kubeadm init --pod-network-cidr=10.244.0.0/16" in said
     yield cluster

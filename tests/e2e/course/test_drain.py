@@ -1,4 +1,4 @@
-"""Rows O05-O15: drain, cordon and uncordon, as typed in the article. O01-O04 (nodes that are lost) are in test_lost_nodes.py.
+"""Rows O05-O15: drain, cordon and uncordon, as typed in the course. O01-O04 (nodes that are lost) are in test_lost_nodes.py.
 
 A drain looks at every pod of its node, so each test waits first until pods of tests before it are gone, and makes every node schedulable again.
 """
@@ -147,7 +147,7 @@ def test_o09_o10_o11_the_hands_on_with_controlplane_and_node01(style: str, clust
         daemon = f"{SYSTEM}/{name}"
     assert kubectl("taint", "nodes", "controlplane", f"{CONTROL_PLANE_TAINT}:NoSchedule-") == "node/controlplane untainted\n"
     try:
-        kubectl("cordon", "node02")  # the article's cluster has two machines
+        kubectl("cordon", "node02")  # the course's cluster has two machines
         kubectl.apply(blue(2))
         kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
         assert {node for name, node in pods_on(kubectl).items() if name.startswith("blue-")} == {"controlplane", "node01"}

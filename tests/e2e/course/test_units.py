@@ -1,4 +1,4 @@
-"""Rows A08, C07 and N03: the unit files of the article's slides start as they are, with flags that upstream has removed since; and what the real systemd says of the machines' own."""
+"""Rows A08, C07 and N03: the unit files of the course's slides start as they are, with flags that upstream has removed since; and what the real systemd says of the machines' own."""
 
 import base64
 import shutil
@@ -48,7 +48,7 @@ KUBE_CONTROLLER_MANAGER = """
 
 @contextmanager
 def started_from(cluster: Cluster, component: str, flags: str) -> Iterator[str]:
-    """The article's text in place of the machine's unit; what the journal has of it."""
+    """The course's text in place of the machine's unit; what the journal has of it."""
     file = control_plane.file_of("systemd", component)
     before = cluster.typed("controlplane", f"cat {file}")
     text = UNIT.format(description=component, component=component, flags=" \\\n  ".join(flags.split()))
