@@ -105,6 +105,8 @@ def _values(text: str, low: int, high: int, is_backwards: bool = False) -> froze
     """`*`, `1,4`, `2..5`, `0/15`. Backwards, a repetition goes down: towards the end of the month."""
     chosen = set[int]()
     for piece in text.split(","):
+        if not re.fullmatch(r"(\*|[0-9]{1,9})(\.\.[0-9]{1,9})?(/[0-9]{1,9})?", piece):
+            raise ValueError(text)
         span, slash, step = piece.partition("/")
         first, dots, last = span.partition("..")
         start = low if first == "*" else int(first)

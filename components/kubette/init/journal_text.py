@@ -185,7 +185,7 @@ def parse_time(text: str, now: datetime.datetime, spans: Mapping[str, float]) ->
     words = {"now": now, "today": midnight, "yesterday": midnight - datetime.timedelta(days=1), "tomorrow": midnight + datetime.timedelta(days=1)}
     if body in words:
         return int(words[body].timestamp() * 1e6)
-    if re.fullmatch(r"@\d+(\.\d+)?", body):
+    if re.fullmatch(r"@\d{1,13}(\.\d+)?", body):
         return int(float(body[1:]) * 1e6)
     for form in ("%Y-%m-%d %H:%M:%S.%f", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d", "%H:%M:%S", "%H:%M"):
         try:
@@ -198,13 +198,13 @@ def parse_time(text: str, now: datetime.datetime, spans: Mapping[str, float]) ->
     match = _RELATIVE.fullmatch(body)
     if match and (match["sign"] or match["ago"]):
         seconds = _span(match["span"], spans)
-        if seconds is not None:
+        if seconds is not None and seconds < 2**64 / 1e6:  # systemd counts microseconds in 64 bits
             return int((now.timestamp() + (seconds if match["sign"] == "+" and not match["ago"] else -seconds)) * 1e6)
     raise TimeError(f"Failed to parse timestamp: {text}")
 
 
 def _span(text: str, spans: Mapping[str, float]) -> float | None:
-    if not re.fullmatch(r"(\s*\d+(\.\d*)?\s*[a-z]*)+", text):
+    if not re.fullmatch(r"(?>\s*\d+(\.\d*)?\s*[a-z]*)+", text):
         return None
     total = 0.0
     for number, unit in re.findall(r"(\d+(?:\.\d*)?)\s*([a-z]*)", text):

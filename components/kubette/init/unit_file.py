@@ -112,7 +112,7 @@ def _unescape(text: str, at: int) -> tuple[str, int]:
         return _ESCAPES[letter], at + 1
     for pattern, base in ((r"x([0-9a-fA-F]{2})", 16), (r"([0-7]{3})", 8), (r"u([0-9a-fA-F]{4})", 16), (r"U([0-9a-fA-F]{8})", 16)):
         match = re.compile(pattern).match(text, at)
-        if match:
+        if match and int(match[1], base) <= 0x10FFFF:
             return chr(int(match[1], base)), match.end()
     # An unknown escape is kept as it stands (EXTRACT_CUNESCAPE_RELAX): "\." in a pattern stays "\.".
     return "\\" + letter, at + 1
@@ -276,7 +276,7 @@ def parse_time_span(text: str) -> float:
     body = text.strip()
     if body == "infinity":
         return INFINITY
-    if not re.fullmatch(r"(\s*\d+(\.\d*)?\s*[a-zµ]*)+", body):
+    if not re.fullmatch(r"(?>\s*\d+(\.\d*)?\s*[a-zµ]*)+", body):
         raise UnitFileError(f"invalid time span: {text}")
     total = 0.0
     for number, unit in re.findall(r"(\d+(?:\.\d*)?)\s*([a-zµ]*)", body):
