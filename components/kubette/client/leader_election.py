@@ -22,6 +22,7 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 RETRY_JITTER = 1.2  # upstream's JitterFactor, so that waiting candidates do not ask in step
+_TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
 class LeadershipLost(Exception):
@@ -69,10 +70,13 @@ class Observation:
     def holder(self) -> str:
         return str(self.spec.get("holderIdentity") or "")
 
+    @property
+    def stale_at(self) -> float:
+        return self.changed_at + float(self.spec.get("leaseDurationSeconds") or 0)
+
     def may_take(self, identity: str, now: float) -> bool:
         """Whether `identity` holds it already, nobody does, or its holder was silent for the whole duration."""
-        duration_s = float(self.spec.get("leaseDurationSeconds") or 0)
-        return self.holder in ("", identity) or self.changed_at + duration_s <= now
+        return self.holder in ("", identity) or self.stale_at <= now
 
 
 def next_spec(old: dict[str, Any] | None, config: Config, wall: float) -> dict[str, Any]:
@@ -139,6 +143,9 @@ class LeaderElector:
             if self._errors:
                 # The retry period is for a lease that another holds. An API server that does not answer, as while it starts beside us, is asked sooner.
                 delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
+            elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
+                # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.
+                delay_s = min(delay_s, left_s + _TIMER_SLACK_S)
             await asyncio.sleep(delay_s)
         self.is_leader = True
         log.info("Successfully acquired lease", lease=f"{self._config.namespace}/{self._config.name}")

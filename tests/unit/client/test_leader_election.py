@@ -84,3 +84,10 @@ async def test_a_candidate_whose_api_server_is_still_starting_does_not_wait_for_
     server.starting = 3
     async with _leader(server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)):
         assert server.lease["spec"]["holderIdentity"] == "me"
+
+
+async def test_a_candidate_takes_a_dead_leaders_lease_when_it_runs_out_not_a_retry_period_later() -> None:
+    server, day_s = ApiServer(), 86400.0
+    server.lease = {"metadata": {"name": "kcm", "resourceVersion": "1"}, "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 0.05}}
+    async with _leader(server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)):
+        assert server.lease["spec"]["holderIdentity"] == "me"
