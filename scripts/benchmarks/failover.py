@@ -56,6 +56,7 @@ class Write:
     sent: float
     ended: float = 0.0
     is_acknowledged: bool = False
+    error: str = ""
 
 
 def next_acknowledged_s(writes: Sequence[Write], killed: float) -> float:
@@ -84,7 +85,10 @@ async def steady(writes: Sequence[Write], since: float) -> None:
         ended = list(itertools.takewhile(lambda each: each.ended, (each for each in writes if each.sent >= since)))
         return len(ended) >= STEADY_WRITES and all(each.is_acknowledged for each in ended[-STEADY_WRITES:])
 
-    await until(is_steady, "writes are acknowledged")
+    try:
+        await until(is_steady, "writes are acknowledged")
+    except CommandError as error:
+        raise CommandError(f"{error}; {next((each.error for each in reversed(writes) if each.error), 'none has failed')}") from None
 
 
 @contextlib.asynccontextmanager
@@ -93,9 +97,11 @@ async def writing(clients: Sequence[Server]) -> AsyncIterator[list[Write]]:
 
     async def write(number: int) -> None:
         writes.append(one := Write(time.time()))
-        with contextlib.suppress(NoAnswer):
+        try:
             await clients[number % len(clients)].put(f"probe-{number % 100}", str(one.sent))
             one.is_acknowledged = True
+        except NoAnswer as error:
+            one.error = str(error)
         one.ended = time.time()
 
     async def keep_writing() -> None:

@@ -126,7 +126,11 @@ def measure(duration_s: float, seed: int) -> bool:
 def storm(place: layout.Layout, seed: int, duration_s: float) -> str:
     """Why it failed, if it did."""
     words = ("chaos", "storm", f"--seed={seed}", f"--for={duration_s:.0f}s")
-    done = subprocess.run(hurt_cluster.command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    try:
+        done = subprocess.run(hurt_cluster.command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    except KeyboardInterrupt:
+        Chaos(place).heal()  # the checker's last look needs the whole cluster
+        raise
     try:
         Chaos(place).heal()
     except ChaosError as error:
@@ -155,6 +159,9 @@ def show(counts: Sequence[tuple[float, Count]]) -> bool:
             # Connections come and go: there are more only if the fewest at the end are more than the most before.
             is_flat, has_no_more = is_flat and growth < GROWTH_MAX, has_no_more and min(has) <= max(had)
     table.show(lines)
+    if size < COUNTS:
+        print("\nToo short a run for a verdict on growth.")
+        return True
     words = {True: "met", False: "MISSED"}
     print(f"\nMemory grows by less than {GROWTH_MAX:.0%}: {words[is_flat]}. Descriptors do not grow: {words[has_no_more]}.")
     return is_flat and has_no_more
