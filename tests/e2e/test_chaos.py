@@ -100,14 +100,18 @@ def state(cluster: Cluster, machine: str, program: str) -> str:
     return cluster.on(machine, "ps", "-o", "state=", "-C", program).strip()
 
 
-def test_a_service_is_paused_resumed_and_restarted(cluster: Cluster, chaos: Chaos) -> None:
+def test_a_service_is_paused_resumed_and_restarted(cluster: Cluster, kubectl: Kubectl, chaos: Chaos) -> None:
+    start(kubectl, orphan="node02")
     with pytest.raises(ChaosError, match="kubelet runs on controlplane, node01, node02: name a machine"):
         chaos.pause("kubelet")
     with pytest.raises(ChaosError, match="kill did not hit: etcd does not run on node01"):
         chaos.kill("etcd", machine="w1")
     cluster("chaos", "pause", "kubelet", "w2")
     assert state(cluster, "node02", "kubelet") == "T"
+    chaos.kill("pod/orphan", namespace=kubectl.namespace).heal()  # it cannot come back yet
+    assert "orphan" not in cluster.on("node02", "crictl", "ps")
     cluster("chaos", "resume", "kubelet")
+    assert "orphan" in cluster.on("node02", "crictl", "ps")
     assert state(cluster, "node02", "kubelet") != "T"
     before = cluster.on("node02", "pgrep", "-x", "kubelet")
     chaos.restart("kubelet", machine="w2")

@@ -134,6 +134,10 @@ def test_deployment_service_logs_exec_and_node_port(mine: Cluster) -> None:
     assert kubectl.exec(first, "curl -s -m 5 http://127.0.0.1/") == "changed\n"
 
 
+def test_the_checker_needs_no_rights(mine: Cluster) -> None:
+    assert "no violation of" in mine("check", "--for=1s", "--settle=90s", timeout_s=300)
+
+
 def test_network_policies_are_enforced_without_rights(mine: Cluster) -> None:
     """Between the pods of the test before."""
     kubectl = mine.kubectl

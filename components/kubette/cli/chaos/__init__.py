@@ -11,7 +11,6 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from kubette.cli import common_flags
-from kubette.cli.chaos import request
 from kubette.component_base.flags import FlagError, FlagSet, format_duration
 
 if TYPE_CHECKING:
@@ -19,15 +18,19 @@ if TYPE_CHECKING:
 
 
 def flags() -> FlagSet:
+    from kubette.cli.chaos import request  # not above: status and down read the journal, and need no grammar
+
     return request.flags()
 
 
 def parse(words: Sequence[str]) -> Any:
+    from kubette.cli.chaos import request
+
     return request.parse_options(words)
 
 
 def run(options: Any) -> int:
-    from kubette.cli.chaos import api, journal
+    from kubette.cli.chaos import api, journal, request
     from kubette.machines import layout, spec
 
     spec.check_name(options.name)
@@ -53,7 +56,7 @@ def run(options: Any) -> int:
 
 
 def _play(chaos: "Chaos", options: Any) -> None:
-    from kubette.cli.chaos import plan, player
+    from kubette.cli.chaos import plan, player, request
 
     if options.verb == "run":
         (path,) = common_flags.arguments(options, request.usage("run"), 1, 1)

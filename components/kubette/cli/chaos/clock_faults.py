@@ -15,8 +15,6 @@ RIGHT_WITHIN_S = 0.01  # what is left of a drift that was taken back
 class WrongClock(Fault):
     """It adds to what is wrong already, and healing takes just that away."""
 
-    is_on_disk = True
-
     def aim(self) -> None:
         self.machines = names.machines(self.site.cluster, self.request.machines) or tuple(self.site.running())
         self._init_pids = {name: self.site.init_pid(name) for name in self.machines}

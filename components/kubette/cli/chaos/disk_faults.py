@@ -105,8 +105,6 @@ def written_bytes(fd: int) -> int:
 class Damage(DiskFault):
     """Of a file; the machine may be off. Healing puts the bytes back, unless the file was written there since."""
 
-    is_on_disk = True
-
     def aim(self) -> None:
         super().aim()
         self.memo["path"] = self.request.path or self._log_of_etcd()

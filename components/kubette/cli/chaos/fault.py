@@ -12,8 +12,6 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 class Fault(abc.ABC):
     """One fault. All that `undo` needs is in `machines` and `memo`, which go into the journal: a later keeper can heal what a killed one left."""
 
-    is_on_disk = False  # it would outlast the cluster's power
-
     def __init__(self, site: Site, request: Request) -> None:
         self.site, self.request = site, request
         self.machines: tuple[str, ...] = ()

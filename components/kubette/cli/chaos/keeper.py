@@ -44,6 +44,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 REQUEST_BYTES_MAX = 64 << 10
 LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
+WENT_DOWN = "the cluster went down"
 _TOLD = (CommandError, FlagError, spec.SpecError, client.ControlError, OSError)
 KINDS: dict[str, type[Fault]] = {
     "kill": process_faults.Kill,
@@ -182,9 +183,14 @@ class Keeper:
         if unknown := [number for number in wanted if not 0 < number <= self._last_id]:
             raise names.ChaosError(f"there is no fault {unknown[0]}; kubette chaos list shows those in force")
         chosen = [held for number in wanted if (held := self._in_force.get(number))]
-        # A killed process cannot come back while its kubelet is paused or its disk is full.
+        # Kills come last: a process cannot come back while its kubelet is paused or its disk is full.
         kills = [held for held in chosen if process_faults.posts_of(held.fault)]
         records = [self._undo(held) for held in chosen if held not in kills]
+        for held in list(kills):
+            if other := next((each for each in list(self._in_force.values()) if process_faults.keeps_away(each.fault, held.fault)), None):
+                kills.remove(held)
+                self._before.update(process_faults.posts_of(held.fault))
+                records.append(self._undo(held, held.fault.ended() or f"it is waited for when fault {other.record['id']} is healed"))
         try:
             recovery.bring_back(self._site, {post for held in kills for post in process_faults.posts_of(held.fault)}, until_serving=False)
         except names.ChaosError as error:
@@ -222,12 +228,12 @@ class Keeper:
                 self._undo(held, "its keeper was killed")
 
     def close(self) -> None:
+        """Wrong clocks and damaged files would outlast the power. The other faults are gone with it, and there is nobody to ask."""
         for held in reversed(list(self._in_force.values())):
-            held.fault.over.set()
-            with contextlib.suppress(*_TOLD):  # the cluster's folder may be gone too
-                if held.fault.is_on_disk:
-                    self._undo(held)
-                self._note_healed(held, "the cluster went down")
+            with contextlib.suppress(*_TOLD):
+                self._undo(held, WENT_DOWN)
+            with contextlib.suppress(OSError):  # the cluster's folder may be gone too
+                self._note_healed(held, WENT_DOWN)
 
 
 def _cause(error: Exception) -> str:

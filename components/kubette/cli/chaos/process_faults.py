@@ -76,6 +76,12 @@ def posts_of(fault: Fault) -> list[recovery.Post]:
     return [recovery.Post(**post) for post in fault.memo.get("posts", ())]
 
 
+def keeps_away(other: Fault, kill: Fault) -> bool:
+    """Whether a killed process may be unable to come back while the other fault lasts."""
+    is_on_starter = other.component in (names.MACHINE, "kubelet", "containerd") and not isinstance(other, Kill)
+    return (is_on_starter or other.request.verb == "disk" or bool(other.request.memory)) and not set(other.machines).isdisjoint(kill.machines)
+
+
 class Pause(ProcessFault):
     def aim(self) -> None:
         super().aim()
