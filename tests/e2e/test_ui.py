@@ -129,7 +129,8 @@ def test_what_is_typed_in_a_terminal_is_recorded_also_when_it_is_refused(page: P
 def test_a_workload_is_edited_scaled_entered_and_read(page: Page, ha: Cluster) -> None:
     script = f"echo '{MARKUP}'; trap exit TERM; sleep 3600 & wait"
     ha.kubectl("create", "deployment", "talker", "--image=busybox", "--replicas=0", "--", "sh", "-c", script)
-    chip(page, "Workloads and services", "talker").click()
+    chip(page, "Workloads and services", "talker").press("Enter")
+    expect(page.get_by_role("heading", name="talker")).to_be_focused()
     page.get_by_role("spinbutton", name="Replicas").fill("1")
     line = "kubectl scale deployment/talker -n default --replicas=1"
     button(region(page, "Details"), f"Copy: {line}").click()
@@ -249,6 +250,7 @@ def test_faults_are_made_by_click_and_seen_as_they_hit(page: Page, ha: Cluster) 
     chip(page, leader, "etcd").click()
     do(page, "Pause", f"kubette chaos --name={ha.name} pause etcd {leader}")
     expect(chip(page, leader, "etcd")).to_contain_text("paused")
+    expect(etcd.get_by_role("row").filter(has_text="silent").get_by_role("rowheader")).to_have_text([leader])
     expect(etcd.get_by_role("row").filter(has_text=re.compile(r"(?<!no )leader")).get_by_role("cell").nth(1)).not_to_have_text(term)
     expect(page.get_by_role("button", name=re.compile(r"election: \w+ leads etcd in term"))).not_to_have_count(0)
     do(page, "Heal", "heal")

@@ -25,7 +25,7 @@ def take(target: Path) -> None:
                 page.get_by_role("button", name="Request").click()
                 cluster("chaos", "partition", "cp3")
                 expect(page.get_by_role("table")).to_contain_text("no leader")
-                expect(page.get_by_text("quorum: 2 of 3")).to_have_text("quorum: 2 of 3")
+                expect(page.get_by_text("quorum: 2 of 3")).to_be_visible()
                 expect(page.get_by_role("alert")).to_have_count(0)
                 page.mouse.move(0, 0)
                 page.screenshot(path=target, animations="disabled")

@@ -14,7 +14,6 @@ from pathlib import Path
 
 from aiohttp import web
 
-from kubette.cli.clock.api import ClusterClock
 from kubette.cli.errors import CommandError
 from kubette.cli.ui.api_watch import ApiWatch
 from kubette.cli.ui.etcd_watch import EtcdWatch
@@ -53,16 +52,11 @@ def run(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, po
 
 
 async def _serve(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
-    def ahead_s(machine: str) -> float:
-        with contextlib.suppress(CommandError, spec.SpecError):
-            return ClusterClock(place).offset(machine)
-        return 0.0
-
     world = World(SYSTEM_CLOCK.wall())
     api, machines = ApiWatch(place, world), MachineWatch(place, cluster, world)
     ports = MachinePorts(sockets, lambda: machines.pids)
     etcd = EtcdWatch(place, cluster, world, ports)
-    recorder = Recorder(place, cluster, world, (api, machines, etcd), ports, ahead_s)
+    recorder = Recorder(place, cluster, world, (api, machines, etcd), ports)
     server = Server(place, cluster, world, api, recorder, token, dict(os.environ))
     runner = web.AppRunner(server.application(), access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
     ended = asyncio.Event()

@@ -2,7 +2,7 @@
 
 kubectl → API server → etcd → watch → controller → scheduler → kubelet → runtime → proxy
 
-Every time is one that its component wrote down, less what that machine's clock is ahead of the host's. What belongs to the request is what is tied to
+Every time is one that its component wrote down, turned from that machine's clock to the host's. What belongs to the request is what is tied to
 its object: by owners, or as an endpoint.
 """
 
@@ -15,6 +15,7 @@ import orjson
 from kubette.apimachinery import meta
 from kubette.cli.trace import audit_records as audit
 from kubette.cli.trace import story
+from kubette.stdx.clock_setting import UNSET, Setting
 
 Object = dict[str, Any]
 
@@ -43,10 +44,11 @@ class Records:
     units: dict[str, tuple[str, Object]] = field(default_factory=dict)  # of containers and sandboxes that were started, by name
     syncs: dict[str, list[float]] = field(default_factory=dict)  # when kube-proxy had written its rules
     leaders: dict[str, str] = field(default_factory=dict)  # the machine of the scheduler and of the controller manager
-    ahead_s: dict[str, float] = field(default_factory=dict)
+    clocks: dict[str, Setting] = field(default_factory=dict)  # as they were at the beginning; without a name the cluster's
 
     def host_time(self, machine: str, time: float) -> float:
-        return time - self.ahead_s.get(machine, self.ahead_s.get("", 0.0))
+        clock = self.clocks.get(machine) or self.clocks.get("", UNSET)
+        return clock.since + (time - clock.wall_at(clock.since)) / (clock.speed + clock.drift)
 
 
 @dataclass(frozen=True, slots=True)

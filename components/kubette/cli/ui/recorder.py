@@ -11,6 +11,8 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.cli.clock.api import ClusterClock
+from kubette.cli.errors import CommandError
 from kubette.cli.trace import gather
 from kubette.cli.ui import journey, machine_ports
 from kubette.cli.ui.api_watch import ApiWatch
@@ -35,7 +37,7 @@ _SYNCED = re.compile(rf"^{journey.PROXY_METRIC}\S* (\S+)$", re.MULTILINE)
 
 
 class Recorder:
-    """`shown` is what the page gets; `listeners` are told when it is another. `ahead_s` answers by how much a machine's clock is ahead."""
+    """`shown` is what the page gets; `listeners` are told when it is another."""
 
     def __init__(
         self,
@@ -44,9 +46,8 @@ class Recorder:
         world: World,
         watches: tuple[ApiWatch, MachineWatch, EtcdWatch],
         ports: MachinePorts,
-        ahead_s: Callable[[str], float],
     ) -> None:
-        self._place, self._cluster, self._world, self._ports, self._ahead_s = place, cluster, world, ports, ahead_s
+        self._place, self._cluster, self._world, self._ports = place, cluster, world, ports
         self._api, self._machines, self._etcd = watches
         self._wishes: asyncio.Queue[bool] = asyncio.Queue(8)
         self.shown: Object = {"number": 0, "recording": False, "steps": [], "note": ""}
@@ -71,7 +72,10 @@ class Recorder:
             listener()
 
     async def _record(self) -> None:
-        records = journey.Records(ahead_s={name: self._ahead_s(name) for name in ("", *(each.name for each in self._cluster.machines))})
+        records = journey.Records()
+        with contextlib.suppress(CommandError, spec.SpecError):  # `kubette clock` says what is wrong with a setting
+            clock = ClusterClock(self._place)
+            records.clocks = {name: clock.setting(name) for name in ("", *clock.machines)}
 
         def saw(resource: Resource, obj: Object) -> None:
             if resource is not resources.LEASES:

@@ -11,6 +11,7 @@ from aiohttp import web
 
 from kubette.apimachinery.status import ApiError
 from kubette.cli import kubeconfig_file
+from kubette.cli.clock.api import ClusterClock
 from kubette.cli.errors import CommandError
 from kubette.cli.lab import library, session
 from kubette.cli.ui import actions, explanation, guard, source_lines
@@ -21,7 +22,6 @@ from kubette.cli.ui.runner import Runner
 from kubette.cli.ui.world import World
 from kubette.client import rest
 from kubette.machines import layout, spec
-from kubette.stdx.clock import SYSTEM_CLOCK
 
 PAGE = Path(__file__).with_name("page")
 PAGES_MAX = 32
@@ -122,7 +122,7 @@ class Server:
         return page
 
     async def _why(self, request: web.Request) -> web.Response:
-        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=SYSTEM_CLOCK.wall()))
+        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=ClusterClock(self._place).now()))
 
     async def _schema(self, request: web.Request) -> web.Response:
         version = request.match_info["version"]

@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import timestamps
 from kubette.cli.ui import journey
 from kubette.cli.ui.journey import Records, Ref
+from kubette.stdx.clock_setting import Setting
 
 T = 1_800_000_000.0
 CONTROLLER = "system:serviceaccount:kube-system:deployment-controller"
@@ -47,7 +48,7 @@ def recorded(skew_s: float = 0.0) -> Records:
             },
         },
         seen={(Ref("deployments", "default", "web"), 107): (T + 0.9, {}), (Ref("replicasets", "default", "web-1"), 108): (T + 0.9, owned)},
-        ahead_s={"b": skew_s},
+        clocks={"b": Setting(T, skew_s=skew_s)},
     )
 
 
@@ -73,6 +74,11 @@ def test_a_request_is_told_with_its_own_entry_and_what_follows_from_it_alone() -
 
 def test_a_clock_that_is_wrong_changes_nothing() -> None:
     assert told(recorded(3600.0)) == told(recorded()) == told(recorded(-60.0))
+
+
+def test_a_clock_that_runs_fast_is_read_as_the_hosts() -> None:
+    clock = Setting(T, lead_s=500.0, speed=10.0)
+    assert Records(clocks={"": clock}).host_time("hollow-1", clock.wall_at(T + 2)) == T + 2
 
 
 def test_nothing_is_told_before_a_person_asks() -> None:

@@ -14,7 +14,10 @@ const Facts = ({ rows }) => html`<dl>${Object.entries(rows).map(([name, value]) 
 
 function Head({ title, kind, state }) {
   const heading = useRef();
-  useEffect(() => heading.current.focus(), []);
+  useEffect(() => {
+    if (store.isFocusDue) heading.current.focus();
+    store.isFocusDue = false;
+  });
   return html`<header class="head">
     <div><p class="kind">${kind}</p><h2 ref=${heading} tabindex="-1">${title}</h2></div>
     ${state && html`<${Badge} health=${state[0]}>${state[1]}<//>`}

@@ -49,7 +49,10 @@ function Etcd({ things, machines }) {
   return html`<section class="card etcd" aria-label="etcd and the network">
     <${Ring} things=${things} machines=${machines} />
     <div>
-      <header><h2>etcd</h2><${Badge} health=${hasQuorum ? "ok" : "failing"}>${hasQuorum ? "quorum" : "no quorum"}: ${following.length} of ${members.length}<//></header>
+      <header>
+        <h2>etcd</h2>
+        ${members.length > 0 && html`<${Badge} health=${hasQuorum ? "ok" : "failing"}>${hasQuorum ? "quorum" : "no quorum"}: ${following.length} of ${members.length}<//>`}
+      </header>
       <table>
         <thead><tr><th>Member</th><th>Role</th><th class="number">Term</th><th class="number">Commit</th></tr></thead>
         <tbody>

@@ -20,7 +20,8 @@ export function Ring({ things, machines }) {
   const ring = machines.filter((machine) => drawn.includes(machine));
   const members = things.list("member");
   const places = ring.map((machine, index) => {
-    const angle = ((index - (members.length - 1) / 2) / ring.length) * 2 * Math.PI;
+    const atTheTop = ring.length === 2 ? 0.5 : (members.length - 1) / 2;
+    const angle = ((index - atTheTop) / ring.length) * 2 * Math.PI;
     return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 26), y: HEIGHT / 2 + 3 - Math.cos(angle) * (HEIGHT / 2 - 23) };
   });
   const leader = members.filter((member) => member.role === "leader").sort((a, b) => b.term - a.term)[0];

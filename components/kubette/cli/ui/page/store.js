@@ -48,6 +48,7 @@ export const store = {
   journey: { number: 0, recording: false, steps: [], note: "" },
   tab: "cluster",
   selected: "",
+  isFocusDue: false, // the keyboard follows a choice, not what comes and goes by itself
   lit: "", // the process that a step of a request points at
   filter: "",
   showsSystem: true,
@@ -75,7 +76,7 @@ export function update(changes = {}) {
 
 export function select(key) {
   if (document.activeElement?.closest(".picture")) cameFrom = document.activeElement;
-  update({ selected: key, tab: "inspect" });
+  update({ selected: key, tab: "inspect", isFocusDue: true });
 }
 
 export function deselect() {
