@@ -93,7 +93,7 @@ def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vai
         posts, key=lambda post: (names.COMPONENTS.index(post.name) if post.name in names.COMPONENTS else len(names.COMPONENTS), post.machine)
     )
     began = SYSTEM_CLOCK.monotonic()
-    hasten_at = {post: began + (BY_ITSELF_S if post.container else 0.0) for post in waiting}
+    hasten_at: dict[Post, float] = {}
     held: dict[Post, Process | None] = {}
 
     def look() -> bool:
@@ -101,15 +101,15 @@ def bring_back(site: Site, posts: Iterable[Post], until_serving: bool, is_in_vai
             return True
         running = site.running()
         held.update(holders(site, waiting))
-        for post in [post for post in waiting if post.machine and not held[post]]:
-            if post.machine not in running or _is_given_up(post, running[post.machine]):
-                waiting.remove(post)
-            elif SYSTEM_CLOCK.monotonic() >= hasten_at[post]:
-                _hasten(post, running[post.machine])
-                hasten_at[post] = SYSTEM_CLOCK.monotonic() + max(HASTEN_AGAIN_S, (SYSTEM_CLOCK.monotonic() - began) / 2)
-        # In order: an API server is not asked before its etcd serves.
+        # In order: an API server is neither asked nor hastened before etcd serves. On a machine that boots, most are there by their turn.
         while waiting and (process := held[waiting[0]]) and (not until_serving or questions.serves(process)):
             waiting.pop(0)
+        for post in [post for post in waiting if post.machine and not held[post] and post.name == waiting[0].name]:
+            if post.machine not in running or _is_given_up(post, running[post.machine]):
+                waiting.remove(post)
+            elif SYSTEM_CLOCK.monotonic() >= hasten_at.setdefault(post, SYSTEM_CLOCK.monotonic() + (BY_ITSELF_S if post.container else 0.0)):
+                _hasten(post, running[post.machine])
+                hasten_at[post] = SYSTEM_CLOCK.monotonic() + max(HASTEN_AGAIN_S, (SYSTEM_CLOCK.monotonic() - began) / 2)
         return not waiting
 
     if not targets.wait_for(look, RETURN_TIMEOUT_S):
