@@ -127,9 +127,11 @@ async def test_logs_that_the_kubelet_refuses_are_a_status(server: Server, kubele
     assert (code, answer["reason"], answer["message"]) == (400, "BadRequest", 'container "c" in pod "refused" is waiting to start: x')
 
 
-async def test_the_node_proxy_reaches_any_path_of_the_kubelet(server: Server, kubelet: int) -> None:
-    code, body = await _request(server, "GET", "/api/v1/nodes/n1/proxy/containerLogs/x?a=b")
-    assert (code, body) == (200, b"one\n/containerLogs/x?a=b\n")
+async def test_what_follows_a_refused_upgrade_does_not_ride_on_the_servers_identity(server: Server, kubelet: int) -> None:
+    _, reader, writer = await _upgrade(server, f"{PODS}/refused/attach", "SPDY/3.1")
+    writer.write(b"GET /containerLogs/default/web/c HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+    assert b"system:anonymous" in await asyncio.wait_for(reader.read(), 20)
+    writer.close()
 
 
 async def test_a_browser_watches_with_its_token_as_a_subprotocol(server: Server) -> None:

@@ -145,6 +145,8 @@ def test_what_etcdctl_cannot_ask_is_refused_too(tmp_path: Path) -> None:
         for headers, code in ((ann, "PermissionDenied"), ({}, "InvalidArgument")):
             line = server.first_lines("/v3/watch", json.dumps({"create_request": {"key": foreign}}), 1, headers)[0]
             assert code in json.loads(line)["result"]["cancel_reason"]
+        from_own_key_on = json.dumps({"create_request": {"key": own, "range_end": "AA=="}})
+        assert "PermissionDenied" in json.loads(server.first_lines("/v3/watch", from_own_key_on, 1, ann)[0])["result"]["cancel_reason"]
         status = json.loads(server.http("POST", "/v3/auth/status", "{}", headers=_token(server, "root", "r")).body)
         assert (status["enabled"], status["authRevision"]) == (True, "7")
 

@@ -39,7 +39,10 @@ def parse(text: str) -> Server:
     current: list[Server] = []  # one block may be for several zones
     directive: Directive | None = None
     for number, raw in enumerate(text.splitlines(), 1):
-        words = shlex.split(raw, comments=True)
+        try:
+            words = shlex.split(raw, comments=True)
+        except ValueError as error:
+            raise CorefileError(f"Corefile:{number} - Error during parsing: {error}") from None
         if not words:
             continue
         if not current:
@@ -56,7 +59,7 @@ def parse(text: str) -> Server:
         elif directive is not None:
             directive.block.append(words)
         else:
-            opened = words[-1] == "{"
+            opened = words[-1] == "{" and len(words) > 1
             name, *arguments = words[:-1] if opened else words
             if name not in _KNOWN:
                 raise CorefileError(f"Corefile:{number} - Error during parsing: Unknown directive '{name}'")
@@ -74,4 +77,4 @@ def parse(text: str) -> Server:
 
 def _zone_and_port(word: str) -> tuple[str, int]:
     zone, _, port = word.removeprefix("dns://").rpartition(":")
-    return (zone or ".", int(port)) if port.isdigit() and word != port else (word, 53)
+    return (zone or ".", int(port)) if port.isdecimal() and len(port) <= 5 and word != port else (word, 53)

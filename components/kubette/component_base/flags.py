@@ -23,7 +23,8 @@ class VersionRequested(Exception):
     """`--version` was given."""
 
 
-_DURATION_PART = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)")
+_DURATION_PART = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)", re.ASCII)
+_DURATION_S_MAX = 2**63 / 1e9
 _UNIT_S = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
@@ -39,7 +40,7 @@ def parse_duration(text: str) -> float:
             break
         total += float(match[1]) * _UNIT_S[match[2]]
         position = match.end()
-    if not body or position != len(body):
+    if not body or position != len(body) or total > _DURATION_S_MAX:
         if re.fullmatch(r"[0-9.]+", body):
             raise ValueError(f'time: missing unit in duration "{text}"')
         raise ValueError(f'time: invalid duration "{text}"')
@@ -49,6 +50,8 @@ def parse_duration(text: str) -> float:
 def format_duration(seconds: float) -> str:
     """Go's time.Duration text: `10s`, `2m40s`, `1.234567s`, `350ms`."""
     nanoseconds = round(seconds * 1e9)
+    if nanoseconds < 0:
+        return f"-{format_duration(-seconds)}"
     if nanoseconds < 1_000_000_000:
         for unit, size in (("ms", 1_000_000), ("µs", 1_000), ("ns", 1)):
             if nanoseconds >= size:
@@ -77,9 +80,12 @@ def parse_bool(text: str) -> bool:
 
 def _parse_int(text: str) -> int:
     try:
-        return int(text, 10)
+        number = int(text, 10)
     except ValueError:
         raise ValueError(f'strconv.ParseInt: parsing "{text}": invalid syntax') from None
+    if not -(1 << 63) <= number < 1 << 63:
+        raise ValueError(f'strconv.ParseInt: parsing "{text}": value out of range')
+    return number
 
 
 def _parse_uint(text: str) -> int:

@@ -1,20 +1,39 @@
 """One way to listen: an aiohttp application on an address, plain or TLS, with limits on the size of headers and on idle time."""
 
 import contextlib
+import logging
 import os
 import ssl
 from collections.abc import AsyncIterator
 from typing import Any
 
 from aiohttp import web
+from aiohttp.http import HttpProcessingError
 
 from kubette.component_base import tls_port
 from kubette.component_base.run import StartupError
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
-OPTIONS: dict[str, Any] = {"access_log": None, "keepalive_timeout": KEEPALIVE_S, "max_field_size": 1 << 16, "max_line_size": 1 << 16}
 
 Tls = ssl.SSLContext | tls_port.CurrentContext | None
+
+
+class _Complaints(logging.Logger):
+    """aiohttp logs a malformed request with a traceback and the offending line, which may hold a token. Go's servers say nothing of one."""
+
+    def handle(self, record: logging.LogRecord) -> None:
+        if not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError)):
+            super().handle(record)
+
+
+OPTIONS: dict[str, Any] = {
+    "access_log": None,
+    "auto_decompress": False,  # as in Go: a few bytes of gzip may be a great many
+    "keepalive_timeout": KEEPALIVE_S,  # also for a request's head, however it trickles in
+    "logger": _Complaints("aiohttp.server", logging.WARNING),
+    "max_field_size": 1 << 16,
+    "max_line_size": 1 << 16,
+}
 
 
 def split_host_port(address: str) -> tuple[str, int]:

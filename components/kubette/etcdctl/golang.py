@@ -47,15 +47,25 @@ def unquote(text: str) -> bytes:
             out.append(_UNESCAPES[kind])
         elif kind in ("x", "u", "U"):
             digits = {"x": 2, "u": 4, "U": 8}[kind]
-            code = int(text[at : at + digits], 16)
+            code = _code(text[at : min(at + digits, end)], digits, 16)
+            if code > 0x10FFFF or 0xD800 <= code <= 0xDFFF:
+                raise ValueError("invalid syntax")
             at += digits
             out += bytes([code]) if kind == "x" else chr(code).encode()
         elif kind and kind in "01234567":
-            out.append(int(text[at - 1 : at + 2], 8))
+            if (code := _code(text[at - 1 : min(at + 2, end)], 3, 8)) > 0xFF:
+                raise ValueError("invalid syntax")
+            out.append(code)
             at += 2
         else:
             raise ValueError("invalid syntax")
     return bytes(out)
+
+
+def _code(digits: str, count: int, base: int) -> int:
+    if len(digits) != count or not all(digit in "0123456789abcdef"[:base] for digit in digits.lower()):
+        raise ValueError("invalid syntax")
+    return int(digits, base)
 
 
 def argify(line: str) -> list[str]:

@@ -87,6 +87,7 @@ class Server:
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer one request, whatever happens."""
         core = self._core
+        request = _as_text(request)
         audit_id = request.headers.get("Audit-Id", "")[:AUDIT_ID_MAX] or core.new_uid()
         started = core.clock.monotonic()
         warnings: list[str] = []
@@ -226,6 +227,9 @@ class Server:
         """Raises NotFound or MethodNotAllowed."""
         kind = resource.kind
         if info.subresource:
+            # Else a role in one namespace would reach the status and the proxy of every node.
+            if bool(info.namespace) != kind.namespaced and kind.resource != "namespaces":
+                raise status.path_not_found()
             found = self._subresources.get((kind.resource, info.subresource, info.verb)) or self._subresources.get(("", info.subresource, info.verb))
             row = kind.subresource(info.subresource)
             if row is None or row.since > resource.minor:
@@ -246,6 +250,18 @@ class Server:
                 raise status.path_not_found()
             return found
         return VERBS[info.verb]
+
+
+def _as_text(request: web.BaseRequest) -> web.BaseRequest:
+    """With U+FFFD for bytes of its head that are no UTF-8. They could not be written to the audit log, and a request would go unrecorded."""
+    if request.path_qs.isascii() and all(name.isascii() and value.isascii() for name, value in request.headers.items()):
+        return request
+
+    def mended(text: str) -> str:
+        return text.encode(errors="surrogateescape").decode(errors="replace")
+
+    headers = [(mended(name), mended(value)) for name, value in request.headers.items()]
+    return request.clone(rel_url=mended(request.raw_path), headers=headers)
 
 
 def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> AuthzAttributes:

@@ -75,7 +75,7 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
 
     data = await read(ClientConfig(server=f"https://{endpoint}", insecure_skip_tls_verify=True))
     text = data.get("kubeconfig", "")
-    if not hmac.compare_digest(jws_signature(text, token), data[signature_key]):
+    if not hmac.compare_digest(jws_signature(text, token).encode(), data[signature_key].encode()):
         raise ConfigError(
             "couldn't validate the identity of the API Server: failed to verify JWS signature of received cluster info object, can't trust this API Server"
         )

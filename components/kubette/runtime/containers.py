@@ -25,7 +25,7 @@ from kubette.runtime import accounts, cgroups, images, launch_spec, records, san
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
-from kubette.stdx import clock, control_groups, files, id_maps
+from kubette.stdx import beneath, clock, control_groups, files, id_maps
 
 log = logs.logger(__name__)
 
@@ -121,7 +121,7 @@ class Containers:
     def _make_host_paths(self, config: api_pb2.ContainerConfig) -> None:
         """A path of the host that is not there is made, a directory, as containerd does: whoever wants it to be there gives the volume a type."""
         for mount in config.mounts:
-            if mount.host_path and not os.path.lexists(mount.host_path):
+            if mount.host_path and beneath.MARK not in mount.host_path and not os.path.lexists(mount.host_path):
                 try:
                     os.makedirs(mount.host_path)
                 except OSError as error:

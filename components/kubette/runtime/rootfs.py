@@ -16,6 +16,7 @@ from typing import Any
 
 from kubette.oci.layers import inside
 from kubette.runtime import image_tree, syscalls
+from kubette.stdx import beneath
 
 # Directories every node has and no image brings here: shared, read-only.
 SYSTEM_DIRECTORIES = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
@@ -210,13 +211,15 @@ def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) ->
         source = os.path.realpath(volume["source"])
         if not os.path.exists(source):
             raise OSError(errno.ENOENT, f'error mounting "{volume["source"]}" to rootfs at "{volume["target"]}": no such file or directory')
-        target = _make_target(root, volume["target"], source)
-        if volume["target"] in shared:
-            syscalls.attach_tree(shared[volume["target"]], target)
-        else:
-            syscalls.bind(source, target)
-            propagation = syscalls.MS_SLAVE if volume.get("propagation") == "rslave" else syscalls.MS_PRIVATE
-            syscalls.mount("", target, "", propagation | syscalls.MS_REC)
+        # A subPath lies where other containers write.
+        with beneath.opened(volume["source"]) if beneath.MARK in volume["source"] else contextlib.nullcontext(source) as pinned:
+            target = _make_target(root, volume["target"], pinned)
+            if volume["target"] in shared:
+                syscalls.attach_tree(shared[volume["target"]], target)
+            else:
+                syscalls.bind(pinned, target)
+                propagation = syscalls.MS_SLAVE if volume.get("propagation") == "rslave" else syscalls.MS_PRIVATE
+                syscalls.mount("", target, "", propagation | syscalls.MS_REC)
         if volume.get("readonly"):
             syscalls.remount_readonly(target)
             for inner in _submounts(target) if volume.get("recursive") else ():

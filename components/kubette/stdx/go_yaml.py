@@ -24,6 +24,7 @@ _WORDS: dict[str, Any] = {
 _INFINITE = {".nan": "NaN", ".inf": "+Inf", "+.inf": "+Inf", "-.inf": "-Inf"}
 _INTEGER = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
+_DIGITS_MAX = 255  # beyond that not even a float holds it, and it is text
 _EXPANSION_MAX = 400_000  # how much a document may grow by its aliases
 
 
@@ -108,8 +109,8 @@ def _json(text: str) -> Any:
             parse_float=lambda digits: _number(float(digits)),
             parse_constant=refuse,
         )
-    except RecursionError:
-        raise ValueError("nested too deeply") from None
+    except (RecursionError, OverflowError):
+        raise ValueError("too deep, or too large a number") from None
 
 
 @functools.cache
@@ -184,6 +185,8 @@ def _scalar(text: str) -> Any:
     found = _INTEGER.fullmatch(plain)
     if found is not None:
         sign, *digits = found.groups()
+        if len(plain) > _DIGITS_MAX:
+            return text
         value = next(int(part, base) for part, base in zip(digits, (16, 2, 8, 10), strict=True) if part)
         return _number(-value if sign == "-" else value)
     if _FLOAT.fullmatch(plain) and not math.isinf(float(plain)):

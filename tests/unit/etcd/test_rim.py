@@ -174,6 +174,8 @@ async def test_data_stays_within_the_window_the_client_gave() -> None:
         http2.frame(http2.WINDOW_UPDATE, 0, 0, b"\0\0\0\0"),
         http2.frame(http2.HEADERS, http2.END_HEADERS, 1, b"\xff\xff\xff\xff\xff\xff"),
         b"\xff\xff\xff" + b"\0" * 6,
+        pytest.param(http2.frame(http2.HEADERS, 0, 1, b"") + http2.frame(http2.CONTINUATION, 0, 1, b"") * 70, id="continuations without end"),
+        pytest.param(http2.frame(http2.PING, 0, 0, b"12345678") * 10, id="pings for nothing"),
         http2.frame(http2.HEADERS, 0, 1, b"") + http2.frame(http2.PING, 0, 0, b"12345678"),
     ],
 )

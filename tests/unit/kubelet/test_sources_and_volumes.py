@@ -280,7 +280,7 @@ def test_host_paths_are_checked_or_made(tmp_path: Path) -> None:
 def test_a_sub_path_stays_inside_its_volume(tmp_path: Path) -> None:
     volume = tmp_path / "v"
     volume.mkdir()
-    assert sub_path_of(volume, "a/b") == (volume / "a/b").resolve()
+    assert Path(sub_path_of(volume, "a/b")) == (volume / "a/b").resolve()
     (volume / "out").symlink_to("/etc")
     for path in ("out/x", "../x", "/etc"):
         with pytest.raises(StartError):

@@ -1,8 +1,10 @@
 """The kinds of credential that are not service-account tokens: certificates, token file, bootstrap tokens, front proxy."""
 
+import base64
 import csv
 import datetime
 import hmac
+import re
 from collections.abc import Sequence
 from functools import lru_cache
 from pathlib import Path
@@ -25,6 +27,8 @@ from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _CERTIFICATE_CACHE = 1024  # the same few clients come again and again; parsing costs more than the request
+_BOOTSTRAP_TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
+_BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
 
 
 class CertificateAuthority:
@@ -136,10 +140,11 @@ def bearer_token(request: Credentials) -> str:
         return token.strip()
     for protocol in _protocols(request.headers.get("Sec-WebSocket-Protocol", "")):
         if protocol.startswith(TOKEN_PROTOCOL):
-            import base64
-
             body = protocol.removeprefix(TOKEN_PROTOCOL)
-            return base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)).decode(errors="replace")
+            try:
+                return base64.b64decode(body + "=" * (-len(body) % 4), b"-_", validate=True).decode()
+            except ValueError:
+                raise Unauthorized("invalid base64.bearer.authorization token encoding") from None
     return ""
 
 
@@ -180,21 +185,23 @@ class BootstrapToken:
         self._lister = lister
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
-        token_id, dot, token_secret = bearer_token(request).partition(".")
-        if not dot or len(token_id) != 6 or len(token_secret) != 16:
+        token = _BOOTSTRAP_TOKEN.fullmatch(bearer_token(request))
+        if token is None:
             return None
+        token_id, token_secret = token.groups()
         found = await self._lister.get("", "secrets", "kube-system", f"bootstrap-token-{token_id}")
         if found is None or found.get("type") != "bootstrap.kubernetes.io/token" or found["metadata"].get("deletionTimestamp"):
             return None
-        import base64
-
         data = {k: base64.b64decode(v).decode(errors="replace") for k, v in (found.get("data") or {}).items()}
-        if not hmac.compare_digest(data.get("token-secret", ""), token_secret) or data.get("token-id") != token_id:
+        if not hmac.compare_digest(data.get("token-secret", "").encode(), token_secret.encode()) or data.get("token-id") != token_id:
             return None
         if data.get("usage-bootstrap-authentication") != "true" or _expired(data.get("expiration", "")):
             return None
-        groups = ["system:bootstrappers", *filter(None, data.get("auth-extra-groups", "").split(","))]
-        return UserInfo(f"system:bootstrap:{token_id}", groups=tuple(groups))
+        groups = sorted(set(filter(None, data.get("auth-extra-groups", "").split(","))))
+        # Else who may write one Secret could make himself a master.
+        if not all(map(_BOOTSTRAP_GROUP.fullmatch, groups)):
+            return None
+        return UserInfo(f"system:bootstrap:{token_id}", groups=("system:bootstrappers", *groups))
 
 
 def _expired(expiration: str) -> bool:
@@ -202,8 +209,8 @@ def _expired(expiration: str) -> bool:
         return False
     try:
         return datetime.datetime.fromisoformat(expiration) <= datetime.datetime.fromtimestamp(SYSTEM_CLOCK.wall(), datetime.UTC)
-    except ValueError:
-        return True  # unparsable is treated as expired, as upstream does
+    except (ValueError, TypeError):
+        return True  # unparsable, or without a zone, is treated as expired, as upstream does
 
 
 class Anonymous:
@@ -223,7 +230,7 @@ def with_authenticated_group(user: UserInfo) -> UserInfo:
 class Union:
     """Each authenticator in turn; the group of all authenticated users is added to whoever is known.
 
-    A bearer token that none accepts is an error, not an anonymous request: a typo must not look like a missing right.
+    A token or a certificate that none accepts is an error, not an anonymous request: a typo must not look like a missing right.
     """
 
     def __init__(self, authenticators: Sequence[Authenticator], *, anonymous: bool) -> None:
@@ -231,10 +238,19 @@ class Union:
         self._anonymous = Anonymous() if anonymous else None
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
+        refusal = None
         for authenticator in self._authenticators:
-            user = await authenticator.authenticate(request)
+            try:
+                user = await authenticator.authenticate(request)
+            except Unauthorized as error:  # a good token counts beside a certificate whose time is over
+                refusal = refusal or error
+                continue
             if user is not None:
                 return with_authenticated_group(user)
+        if refusal is not None:
+            raise refusal
         if bearer_token(request):
             raise Unauthorized("invalid bearer token")
+        if request.peer_certificate:
+            raise Unauthorized("x509: certificate signed by unknown authority")
         return await self._anonymous.authenticate(request) if self._anonymous else None

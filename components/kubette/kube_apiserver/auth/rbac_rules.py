@@ -4,8 +4,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.api.policy_rules import Rule, path_matches
-from kubette.api.policy_rules import describe as describe
-from kubette.api.policy_rules import uncovered as uncovered
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 
 SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"

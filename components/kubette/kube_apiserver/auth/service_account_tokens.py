@@ -140,6 +140,8 @@ class ServiceAccountToken:
             raise Unauthorized("service account token is not valid yet")
         private = claims.get("kubernetes.io") or {}
         namespace, account = private.get("namespace", ""), private.get("serviceaccount") or {}
+        if not account:
+            raise Unauthorized("service account token names no service account")
         await self._check_bound(namespace, private)
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         extra = {"authentication.kubernetes.io/credential-id": (f"JTI={claims.get('jti', '')}",)}
@@ -153,7 +155,7 @@ class ServiceAccountToken:
         """Which of the wanted audiences the token is for (TokenReview's status.audiences)."""
         claims = self._claims(token) or {}
         good_for = self._audiences if is_legacy(claims) else claims.get("aud") or ()
-        return [a for a in wanted if a in good_for]
+        return [a for a in wanted if a in ([good_for] if isinstance(good_for, str) else good_for)]  # RFC 7519 allows one as a text
 
     def _claims(self, token: str) -> dict[str, Any] | None:
         known = self._verified.get(token)
@@ -163,10 +165,9 @@ class ServiceAccountToken:
 
         try:
             header = jwt.get_unverified_header(token)
-            key = self._keys.get(header.get("kid", ""))
-            candidates = [key] if key is not None else list(self._keys.values())
+            candidates = [key for kid, key in self._keys.items() if header.get("kid") in (kid, None, "")]
             claims = self._verify(token, candidates)
-        except jwt.PyJWTError:
+        except (jwt.PyJWTError, UnicodeError):
             return None
         if claims is None or not (is_legacy(claims) or (claims["iss"] in self._issuers and "exp" in claims)):
             return None

@@ -1,5 +1,6 @@
 """Pure: where a pod's or node's kubelet is, and which of its paths a subresource means (upstream's pod and node strategies)."""
 
+import ipaddress
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -15,12 +16,20 @@ KUBELET_PORT = 10250
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """`target` is path and query."""
+    """`target` is path and query; `address` that of the host, where it was looked up already."""
 
     scheme: str
     host: str
     port: int
     target: str
+    address: str = ""
+
+
+def is_proxyable(address: str) -> bool:
+    """Go's IsGlobalUnicast. Who may write a node's or a pod's status must not reach the server's own loopback, or a cloud's metadata."""
+    parsed = ipaddress.ip_address(address)
+    ip = getattr(parsed, "ipv4_mapped", None) or parsed
+    return not (ip.is_loopback or ip.is_link_local or ip.is_multicast or ip.is_unspecified or str(ip) == "255.255.255.255")
 
 
 def node_address(node: Object, preferred: Sequence[str]) -> str:

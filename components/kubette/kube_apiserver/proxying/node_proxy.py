@@ -6,6 +6,9 @@ whatever client and kubelet agree on works.
 
 import asyncio
 import contextlib
+import dataclasses
+import ipaddress
+import socket
 import ssl
 import string
 import urllib.parse
@@ -20,7 +23,7 @@ from kubette.component_base import http1, tls, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.proxying.kubelet_location import Location
+from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
@@ -71,13 +74,30 @@ async def connect(
     """One connection. Raises an ApiError in Go's words."""
     try:
         async with asyncio.timeout(timeout_s):
-            return await asyncio.open_connection(location.host, location.port, ssl=context, server_hostname=server_name if context else None)
+            return await asyncio.open_connection(
+                location.address or location.host, location.port, ssl=context, server_hostname=server_name if context else None
+            )
     except TimeoutError:
         raise _cannot_dial(location, "i/o timeout") from None
     except ssl.SSLError as error:
         raise _cannot_dial(location, f"tls: {error.reason or error}") from error
     except OSError as error:
         raise _cannot_dial(location, (error.strerror or str(error)).lower()) from error
+
+
+async def checked(location: Location) -> Location:
+    """With the address that is dialled, so that a name cannot mean another by then. Raises BadRequest where a proxy may not lead."""
+    try:
+        addresses = [str(ipaddress.ip_address(location.host))]
+    except ValueError:
+        try:
+            found = await asyncio.get_running_loop().getaddrinfo(location.host, location.port, type=socket.SOCK_STREAM)
+        except (OSError, UnicodeError):
+            raise status.bad_request(f"lookup {location.host}: no such host") from None
+        addresses = [str(one[4][0]) for one in found]
+    if not all(map(is_proxyable, addresses)):
+        raise status.bad_request("address not allowed")
+    return dataclasses.replace(location, address=addresses[0])
 
 
 def _cannot_dial(location: Location, why: str) -> status.ApiError:
@@ -96,8 +116,7 @@ def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, s
             continue
         if lowered in HOP_BY_HOP and not (upgrade and lowered in ("connection", "upgrade")):
             continue
-        # The server has undone a body's compression, so that its length is another.
-        if lowered in ("content-length", "content-encoding") and (upgrade or "Content-Encoding" in request.headers):
+        if lowered in ("content-length", "content-encoding") and upgrade:
             continue
         yield name, ", ".join(authenticators.without_token(value)) if lowered == "sec-websocket-protocol" else value
 

@@ -80,6 +80,7 @@ def _query(call: Call) -> str:
 
 
 async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
+    location = await node_proxy.checked(location)
     if "upgrade" in call.request.headers.get("Connection", "").lower():
         return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=kubelet)
     path = call.request.rel_url.raw_path
@@ -116,7 +117,7 @@ async def proxy_node(call: Call) -> Streamed:
 
 
 def _port(text: str) -> int:
-    if not text.isdigit() or not 0 < int(text) < 65536:
+    if not text.isdecimal() or len(text) > 5 or not 0 < int(text) < 65536:
         raise status.bad_request(f"invalid port {text!r}")
     return int(text)
 

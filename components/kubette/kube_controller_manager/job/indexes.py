@@ -1,5 +1,6 @@
 """Pure: completion indexes of Indexed jobs, written as `0-3,5,7-9`."""
 
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -11,12 +12,12 @@ ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
 
 def parse(text: str, completions: int) -> set[int]:
-    """Indexes beyond the completions (the job was made smaller) do not count."""
+    """Indexes beyond the completions (the job was made smaller) do not count, nor does what is no index, as upstream."""
     found: set[int] = set()
-    for part in filter(None, text.split(",")):
-        first, _, last = part.partition("-")
-        found.update(range(int(first), int(last or first) + 1))
-    return {i for i in found if i < completions}
+    for part in text.split(","):
+        if span := re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", part):
+            found.update(range(int(span[1]), min(int(span[2] or span[1]) + 1, completions)))
+    return found
 
 
 def show(indexes: Iterable[int]) -> str:

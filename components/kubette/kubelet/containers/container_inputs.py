@@ -16,6 +16,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import persistent
+from kubette.stdx import beneath
 
 Object = dict[str, Any]
 
@@ -155,8 +156,11 @@ class ContainerInputs:
         return path
 
 
-def sub_path_of(volume: Path, sub_path: str) -> Path:
-    """A path inside the volume, made if it does not exist; it may not lead out of it. Raises StartError."""
+def sub_path_of(volume: Path, sub_path: str) -> str:
+    """A path inside the volume, made if it does not exist; it may not lead out of it. Raises StartError.
+
+    A container that runs may put a link there before this one starts: the path is marked, so that the runtime follows none.
+    """
     if sub_path.startswith("/") or ".." in sub_path.split("/"):
         raise StartError("CreateContainerConfigError", f"subPath must not be absolute or contain '..': {sub_path}")
     root = volume.resolve()
@@ -165,7 +169,9 @@ def sub_path_of(volume: Path, sub_path: str) -> Path:
         raise StartError(
             "CreateContainerConfigError", f'failed to prepare subPath for volumeMount: subpath "{target}" not within volume path "{root}"'
         )
-    if not target.exists():
-        target.mkdir(parents=True, mode=0o750)
-        os.chmod(target, 0o750 if not volume.stat().st_mode & 0o002 else 0o777)
-    return target
+    marked = f"{root}{beneath.MARK}{target.relative_to(root)}"
+    try:
+        with beneath.opened(marked, 0o777 if root.stat().st_mode & 0o002 else 0o750):
+            return marked
+    except OSError as error:
+        raise StartError("CreateContainerConfigError", f"failed to prepare subPath for volumeMount: {error}") from error

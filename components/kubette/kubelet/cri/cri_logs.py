@@ -16,7 +16,11 @@ class Line:
 
     @property
     def seconds(self) -> float:
-        return timestamps.parse_time(self.timestamp.decode())
+        """0 where the time is spoilt, as in a line that a power cut has torn."""
+        try:
+            return timestamps.parse_time(self.timestamp.decode())
+        except ValueError:
+            return 0.0
 
 
 def parse(raw: bytes) -> Line | None:

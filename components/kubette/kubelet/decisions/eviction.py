@@ -3,6 +3,7 @@
 A condition set by pressure stays for `transition_s` after the signal is good again, so that it does not flap.
 """
 
+import re
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -93,6 +94,8 @@ def _checked(signal: str, limit: str) -> bool:
     if limit in ("0%", "100%"):
         return False
     if limit.endswith("%"):
+        if not re.fullmatch(r"[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d+)?%", limit, re.ASCII):
+            raise ValueError(f'strconv.ParseFloat: parsing "{limit[:-1]}": invalid syntax')
         share = float(limit[:-1])
         if share < 0:
             raise ValueError(f"eviction percentage threshold {signal} must be >= 0%: {limit}")

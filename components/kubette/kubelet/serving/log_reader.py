@@ -45,9 +45,9 @@ def tail_position(file: BinaryIO, lines: int, end: int) -> int:
 
 
 async def read(path: str, options: Options, is_running: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
-    """The text of the log, piece by piece. Raises FileNotFoundError."""
+    """The text of the log, piece by piece. Raises OSError."""
     left = options.limit_bytes
-    with open(path, "rb") as opened, contextlib.ExitStack() as stack:
+    with _open(path) as opened, contextlib.ExitStack() as stack:
         file: BinaryIO = opened
         watcher: inotify.Watcher | None = None
         if options.follow:
@@ -82,12 +82,17 @@ async def read(path: str, options: Options, is_running: Callable[[], Awaitable[b
                 stopped = True
 
 
+def _open(path: str) -> BinaryIO:
+    """Not through a link: a pod that has the node's logs as a volume could read any file of the node by it."""
+    return os.fdopen(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb")
+
+
 def _rotated(file: BinaryIO, path: str) -> BinaryIO | None:
     """The new file, if the log was rotated under us."""
     try:
         if os.stat(path).st_ino == os.fstat(file.fileno()).st_ino:
             return None
-        return open(path, "rb")
+        return _open(path)
     except OSError:
         return None
 

@@ -6,9 +6,11 @@ through as bytes.
 
 import contextlib
 import functools
+import html
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import orjson
 from aiohttp import web
@@ -111,15 +113,13 @@ class KubeletServer:
     async def node_logs(self, request: web.Request) -> web.StreamResponse:
         """Files below /var/log, as upstream's file server shows them."""
         root = Path(self._config.pod_logs_dir).parent.resolve()
-        path = (root / request.match_info["path"]).resolve()
-        if path != root and root not in path.parents:
+        path = file_below(root, request.match_info["path"])
+        if path is None:
             return web.Response(status=404, text="404 page not found\n")
         if path.is_file():
             return web.FileResponse(path, headers={"Content-Type": "text/plain; charset=utf-8"})
-        if not path.is_dir():
-            return web.Response(status=404, text="404 page not found\n")
         names = sorted(f"{entry.name}/" if entry.is_dir() else entry.name for entry in path.iterdir())
-        text = "<pre>\n" + "".join(f'<a href="{name}">{name}</a>\n' for name in names) + "</pre>\n"
+        text = "<pre>\n" + "".join(f'<a href="{quote(name)}">{html.escape(name)}</a>\n' for name in names) + "</pre>\n"
         return web.Response(text=text, content_type="text/html")
 
     # Logs
@@ -153,6 +153,8 @@ class KubeletServer:
             first = await anext(pieces, b"")
         except FileNotFoundError:
             return web.Response(status=400, text=f"failed to try resolving symlinks in path {path!r}: lstat {path}: no such file or directory\n")
+        except OSError as error:
+            return web.Response(status=400, text=f'failed to open log file "{path}": {(error.strerror or str(error)).lower()}\n')
         await response.prepare(request)
         if first:
             await response.write(first)
@@ -239,6 +241,15 @@ class KubeletServer:
             return web.Response(status=500, text=str(error))
         suffix = b"" if code == 0 else f"command terminated with exit code {code}\n".encode()
         return web.Response(body=output + suffix, content_type="text/plain")
+
+
+def file_below(root: Path, name: str) -> Path | None:
+    """The file or folder of that name, unless name or links lead out of `root`."""
+    try:
+        path = (root / name).resolve()
+        return path if path.is_relative_to(root) and (path.is_file() or path.is_dir()) else None
+    except (OSError, RuntimeError, ValueError):  # too long, links in a circle, a NUL
+        return None
 
 
 class LogError(Exception):

@@ -48,6 +48,13 @@ def is_backup(path: str) -> bool:
 
 def from_manifest(document: Object, path: str, node_name: str, now_text: str, source: str = "file") -> Object:
     """The static pod of one manifest; `path` is its address when `source` is http. Raises InvalidManifest."""
+    try:
+        return _pod(document, path, node_name, now_text, source)
+    except (AttributeError, LookupError, TypeError) as error:  # a kubelet has no schemas to hold the file against
+        raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
+
+
+def _pod(document: Object, path: str, node_name: str, now_text: str, source: str) -> Object:
     pod = copy.deepcopy(document)
     metadata = pod.setdefault("metadata", {})
     spec = pod.get("spec")

@@ -10,13 +10,18 @@ def key(version: str) -> tuple[Any, ...]:
     if not separator:
         epoch, rest = "0", version
     upstream, _, revision = rest.rpartition("-") if "-" in rest else (rest, "", "")
-    return int(epoch) if epoch.isdigit() else 0, _part(upstream), _part(revision)
+    return _number(epoch if epoch.isdecimal() else ""), _part(upstream), _part(revision)
+
+
+def _number(digits: str) -> tuple[int, str]:
+    """Of any length, as dpkg compares them."""
+    return len(digits.lstrip("0")), digits.lstrip("0")
 
 
 def _part(text: str) -> tuple[Any, ...]:
     """Alternating runs of other characters and digits, with an end that sorts after `~` and before all else."""
     runs = re.findall(r"(\D*)(\d*)", text)
-    return (*(((*(_order(c) for c in other), 0), int(digits or 0)) for other, digits in runs if other or digits), ((0,), 0))
+    return (*(((*(_order(c) for c in other), 0), _number(digits)) for other, digits in runs if other or digits), ((0,), _number("")))
 
 
 def _order(character: str) -> int:

@@ -102,9 +102,11 @@ def _directive(words: list[str], stack: list[tuple[str, object]], sites: list[Si
     target = next((t for _, t in reversed(stack) if t is not None), None)
     if any(block == "types" for block, _ in stack):
         return
+    if not values and name in ("listen", "root", "alias", "return"):
+        raise ConfigurationError(f'nginx: [emerg] invalid number of arguments in "{name}" directive in {where}')
     if name == "listen" and sites:
         port = values[0].rpartition(":")[2]
-        if port.isdigit():
+        if port.isdecimal() and len(port) <= 5:
             sites[-1].ports.append(int(port))
     elif name == "root" and isinstance(target, Site | Location):
         target.root = values[0]
@@ -115,7 +117,7 @@ def _directive(words: list[str], stack: list[tuple[str, object]], sites: list[Si
     elif name == "autoindex" and isinstance(target, Location):
         target.autoindex = values == ["on"]
     elif name == "return" and isinstance(target, Site | Location):
-        target.answer = (int(values[0]), " ".join(values[1:])) if values[0].isdigit() else (302, values[0])
+        target.answer = (int(values[0]), " ".join(values[1:])) if values[0].isdecimal() and len(values[0]) <= 3 else (302, values[0])
     elif name not in _ACCEPTED:
         raise ConfigurationError(
             f'nginx: [emerg] unknown directive "{name}" in {where} (this is kubette\'s stand-in for nginx, which serves files only)'
