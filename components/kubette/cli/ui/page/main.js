@@ -32,6 +32,7 @@ function Commands() {
   const [newest, ...earlier] = store.commands;
   return html`<section class="commands" aria-label="Commands" tabindex="0">
     <div aria-live="polite"><${Outcome} command=${newest} /></div>
+    <button class="plain" aria-label="Clear the commands" title="Clear" onClick=${() => update({ commands: [] })}><${Icon} name="failing" /></button>
     ${earlier.length > 0 && html`<details><summary>Earlier commands (${earlier.length})</summary>${earlier.map((command) => html`<${Outcome} command=${command} />`)}</details>`}
   </section>`;
 }

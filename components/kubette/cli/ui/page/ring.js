@@ -5,7 +5,7 @@ import { html } from "./vendor/preact.js";
 import { pathOf } from "./widgets.js";
 
 const DRAWN_MAX = 12;
-const [WIDTH, HEIGHT, RADIUS] = [280, 156, 17];
+const [WIDTH, RADIUS] = [280, 17];
 
 /** The short names that `kubette chaos` takes too. */
 function shortName(machine, machines) {
@@ -18,11 +18,12 @@ export function Ring({ things, machines }) {
   const matters = (machine) => things.get(`member/${machine.name}`) || faults.some((fault) => fault.machines.includes(machine.name));
   const drawn = [...machines.filter(matters), ...machines.filter((machine) => !matters(machine))].slice(0, DRAWN_MAX);
   const ring = machines.filter((machine) => drawn.includes(machine));
+  const height = ring.length > 2 ? 156 : 64;
   const members = things.list("member");
   const places = ring.map((machine, index) => {
     const atTheTop = ring.length === 2 ? 0.5 : (members.length - 1) / 2;
     const angle = ((index - atTheTop) / ring.length) * 2 * Math.PI;
-    return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 26), y: HEIGHT / 2 + 3 - Math.cos(angle) * (HEIGHT / 2 - 23) };
+    return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 26), y: height / 2 + 3 - Math.cos(angle) * (height / 2 - 23) };
   });
   const leader = members.filter((member) => member.role === "leader").sort((a, b) => b.term - a.term)[0];
   const links = places.flatMap((a, index) => places.slice(index + 1).map((b) => linkOf(a, b)));
@@ -36,7 +37,7 @@ export function Ring({ things, machines }) {
 
   const cuts = links.filter((link) => link.kind === "cut");
   const told = cuts.length ? `cut between ${cuts.map(({ from, to }) => `${from.machine.name} and ${to.machine.name}`).join(", ")}` : "no link is cut";
-  return html`<svg class="ring" viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="The network of ${machines.length} machines: ${told}">
+  return html`<svg class="ring" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="The network of ${machines.length} machines: ${told}">
     ${links.map(({ from, to, kind }) => html`<line class=${kind} x1=${from.x} y1=${from.y} x2=${to.x} y2=${to.y} />`)}
     ${cuts.map(
       ({ from, to }) => html`<g class="scissors" transform="translate(${(from.x + to.x) / 2 - 8} ${(from.y + to.y) / 2 - 8})">
