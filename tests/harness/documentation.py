@@ -18,7 +18,7 @@ ROOT = Path(__file__).parents[2]
 _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _INLINE = re.compile(r"`([^`\n]+)`")
 _TYPED_BY_USERS = re.compile(
-    r"(\.venv/bin/python )?scripts/\w+(?!\.)\b|(kubette|kubectl|kubeadm|etcdctl|etcdutl|systemctl|journalctl|crictl|apt|ssh|ps) "
+    r"(\.venv/bin/python )?scripts/\w+(?![.-])\b|(kubette|kubectl|kubeadm|etcdctl|etcdutl|systemctl|journalctl|crictl|apt|ssh|ps) "
 )
 END = "=== end of command"
 
