@@ -72,3 +72,7 @@ def test_what_does_not_fit_waits_with_the_reason(cpu: str, pending: tuple[str, s
     assert patch is not None
     assert {"$patch": "delete", "type": "PodResizePending"} in patch["conditions"]
     assert patch["containerStatuses"][0]["resources"]["requests"]["cpu"] == cpu
+
+
+def test_the_class_of_service_that_the_server_shows_is_left_alone() -> None:
+    assert status_patch({"qosClass": "Burstable"}, {"qosClass": "BestEffort", "phase": "Running"}) == {"phase": "Running"}

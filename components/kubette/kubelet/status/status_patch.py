@@ -45,6 +45,8 @@ def status_patch(shown: Object, known: Object) -> Object | None:
                 patch["conditions"] = changed
             continue
         old, new = shown.get(name), known.get(name)
+        if name == "qosClass" and old:
+            continue  # the server refuses another, and admission may have given a mirror pod resources that the static one has not
         if normalized(old) == normalized(new) or (not new and not old):
             continue
         if new is None:
