@@ -100,7 +100,7 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
     assert "1 failed, 3 passed" in printed, printed
     for told in (
         "kubectl get nonsense: exit code 1",
-        "Successfully assigned default/talker",
+        'Pulling image "busybox"',  # the kubelet's event: the scheduler is paused, maybe before it has sent its own
         "hit: kubette chaos pause kube-scheduler",
         "last words",
         "on the host\n(exit code 3)",
