@@ -168,8 +168,21 @@ def test_a_workload_is_edited_scaled_entered_and_read(page: Page, ha: Cluster) -
     judge_looks(page, "terminal")
 
 
-def test_commands_that_only_show_end_with_their_page(served: pages.Served) -> None:
-    eventually(lambda: not [child for child in psutil.Process(served.process.pid).children() if child.name() == "kubectl"])
+@pytest.mark.parametrize(("name", "tool", "word"), [("^coredns-.* Running", "Logs", "logs"), ("^node01$", "Shell", "ssh")])
+def test_a_command_that_only_shows_ends_with_its_page(page: Page, served: pages.Served, name: str, tool: str, word: str) -> None:
+    def commands() -> list[psutil.Process]:
+        return [
+            child
+            for child in psutil.process_iter(["ppid", "cmdline"])
+            if child.info["ppid"] == served.process.pid and word in (child.info["cmdline"] or ())
+        ]
+
+    eventually(lambda: not commands())  # those of the page before
+    page.get_by_role("button", name=re.compile(name)).first.click()
+    button(page, tool).click()
+    (command,) = eventually(commands)
+    page.reload()
+    eventually(lambda: not command.is_running())
 
 
 def test_a_pending_pod_and_failing_ones_tell_why(page: Page, ha: Cluster) -> None:
