@@ -1,7 +1,8 @@
 """Two clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way", one after the other.
 
 - A test that takes `cluster` (or `kubectl`, a namespace of its own there) runs in both styles; `style` says in which.
-  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about. Each test leaves the cluster as it found it.
+  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; with `any_style` the second runs with --long only.
+  Each test leaves the cluster as it found it.
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster` in a module fixture and removes it there.
 - When a test fails its report ends with the state of the clusters.
 """
@@ -16,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from harness import judges
+from harness import isolation, judges
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
 from harness.kubectl import Kubectl
@@ -39,7 +40,21 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     chosen = [marker.args[0] for marker in metafunc.definition.iter_markers("parametrize")]
     if "style" in metafunc.fixturenames and not any("style" in (names.split(",") if isinstance(names, str) else names) for names in chosen):
         marker = metafunc.definition.get_closest_marker("style")
-        metafunc.parametrize("style", marker.args if marker else STYLES, indirect=True, scope="session")
+        first, *others = marker.args if marker else STYLES
+        marks = [pytest.mark.long] if metafunc.definition.get_closest_marker("any_style") else []
+        metafunc.parametrize("style", [first, *(pytest.param(one, marks=marks) for one in others)], indirect=True, scope="session")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+    """A worker that goes on to another group leaves no cluster running: a few idle ones take a quarter of two cores from all later tests."""
+    try:
+        return (yield)
+    finally:
+        is_last = nextitem is not None and nextitem.path != item.path and isolation.group(nextitem.nodeid) != isolation.group(item.nodeid)
+        if is_last and hasattr(item.config, "workerinput"):
+            for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):
+                cluster.remove()
 
 
 @pytest.hookimpl(wrapper=True)
@@ -85,14 +100,21 @@ def style(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture(scope="session")
-def cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
-    """controlplane, node01, node02, set up in the style of the test."""
+def shared_cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
+    """Running or not."""
     made = new_cluster(f"e2e-{style}")
-    made.up(f"--style={style}")
-    # `up` ends with Ready nodes; pods that ask for names need the cluster's DNS too.
-    made.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
     yield made
     made.remove()
+
+
+@pytest.fixture(scope="module")
+def cluster(style: str, shared_cluster: Cluster) -> Cluster:
+    """controlplane, node01, node02, set up in the style of the test; the same from one file to the next."""
+    if not (shared_cluster.home / shared_cluster.name).exists():
+        shared_cluster.up(f"--style={style}")
+        # `up` ends with Ready nodes; pods that ask for names need the cluster's DNS too.
+        shared_cluster.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70)
+    return shared_cluster
 
 
 @pytest.fixture

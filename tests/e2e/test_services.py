@@ -11,6 +11,8 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
 
+pytestmark = pytest.mark.any_style
+
 MACHINES = ("controlplane", "node01", "node02")
 ECHO_UDP = """
 import socket

@@ -8,6 +8,8 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
 
+pytestmark = pytest.mark.any_style
+
 Object = dict[str, Any]
 
 

@@ -13,6 +13,8 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
 
+pytestmark = pytest.mark.any_style
+
 
 def pod(name: str, image: str = "busybox", command: list[str] | None = None, **spec: Any) -> dict[str, Any]:
     container = {"name": "main", "image": image, **({"command": command} if command else {})}
