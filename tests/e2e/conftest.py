@@ -61,7 +61,7 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed and HERE in item.path.parents:
-        for cluster in filter(lambda one: one.kubeconfig.exists(), item.config.stash[RUNNING]):
+        for cluster in filter(lambda one: one.kubeconfig.exists() and one.home.exists(), item.config.stash[RUNNING]):
             try:
                 report.sections.append((f"cluster {cluster.name}", cluster.diagnostics()))
             except OSError as error:  # its user, and the kubectl in its home, may be gone already
