@@ -17,8 +17,8 @@ pytestmark = pytest.mark.slow
 @pytest.mark.needs("kube-apiserver", "etcd")
 def test_both_servers_have_the_same_resources_and_print_the_same() -> None:
     report = subprocess.check_output([sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2"], text=True)
-    rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-6:])}
-    assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "table"]
+    rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-7:])}
+    assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "status", "table"]
     assert rows["resources"] == rows["table"] == ["100.00"] * 3, report
 
 

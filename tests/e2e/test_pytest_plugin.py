@@ -33,6 +33,8 @@ def test_fails(kubette_cluster, kubectl, chaos):
     with cluster.watch("pods", "talker") as events:
         kubectl("run", "talker", "--image=busybox", "--restart=Never", "--", "sh", "-c", "echo last $0", "words")
         events.until(lambda event: event.status.get("phase") == "Succeeded")
+    with cluster.watch("events", namespace="default") as events:  # after a boot they may wait ten seconds behind one that found no server
+        events.until(lambda event: event.object["reason"] == "Started" and event.name.startswith("talker"))
     chaos.pause("kube-scheduler")
     kubectl("get", "nonsense")
 
@@ -100,7 +102,7 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
     assert "1 failed, 3 passed" in printed, printed
     for told in (
         "kubectl get nonsense: exit code 1",
-        'Pulling image "busybox"',  # the kubelet's event: the scheduler is paused, maybe before it has sent its own
+        "pod/talker",  # among the events
         "hit: kubette chaos pause kube-scheduler",
         "last words",
         "on the host\n(exit code 3)",

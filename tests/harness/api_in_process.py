@@ -53,7 +53,7 @@ class _Request(dict[str, Any]):
 
     def __init__(self, method: str, url: URL, headers: dict[str, str], data: bytes) -> None:
         super().__init__()
-        self.method, self.rel_url, self.path_qs, self.query = method, url, url.path_qs, url.query
+        self.method, self.rel_url, self.path_qs, self.query = method, url, url.raw_path_qs, url.query
         self.headers = CIMultiDictProxy(CIMultiDict(headers))
         self.content, self.content_length, self.can_read_body = _Payload(data), len(data), bool(data)
 

@@ -51,7 +51,7 @@ def test_a_pattern_that_would_backtrack_for_ever_is_answered() -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("(" * 5000 + "1" + ")" * 5000, "expression recursion limit exceeded: 32"),
+        ("(" * 5000 + "1" + ")" * 5000, "expression recursion limit exceeded: 250"),
         ("[1]" + ".map(a, {a: a})" * 25, "type is too deeply nested"),
         (" " * 100_001, "expression code point size exceeds limit"),
     ],

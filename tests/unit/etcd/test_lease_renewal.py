@@ -21,7 +21,7 @@ class LeadingServer:
         lessor = Lessor(min_ttl=1)
         lessor.promote(0.0, 0.0)
         lessor.grant(LEASE, TTL_S, 0.0)
-        self.is_leader, self.lead, self.leases = True, 1, SimpleNamespace(renewed=0)
+        self.is_leader, self.lead, self.leases = True, 1, SimpleNamespace(renewed=0, follow_cluster_clock=lambda: None)
         self.state = SimpleNamespace(lessor=lessor)
         self.clock = SimpleNamespace(monotonic=lambda: 2.0 * TTL_S)
         self.limits = SimpleNamespace(request_timeout_s=5.0)

@@ -111,7 +111,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
 
 
 def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
-    """A new object, which has its defaults, as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
+    """A new object as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
     return _measured(call, _admit_create(call, obj, options))
 
 
@@ -121,6 +121,7 @@ async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Objec
         raise status.bad_request("resourceVersion should not be set on objects to be created")
     for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
         metadata.pop(name, None)
+    call.resource.strategy.default(obj)  # again, for the status that was taken away: webhooks see its defaults
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
 
