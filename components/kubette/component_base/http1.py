@@ -118,6 +118,13 @@ class Asking(_Side):
         self.begin("GET", target, [("Host", host), ("Connection", "close")])
         return await self.answer()
 
+    def may_ask_again(self) -> bool:
+        """Whether the answer was read to its end and neither side wants to close; if so the next request may begin."""
+        if self._http.our_state is not h11.DONE or self._http.their_state is not h11.DONE:
+            return False
+        self._http.start_next_cycle()
+        return True
+
 
 class Answering(_Side):
     """The server's side."""

@@ -5,12 +5,12 @@ that is paused or cut off still accepts TCP connections in its kernel, so that o
 """
 
 import asyncio
-import contextlib
 import ssl
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from kubette.component_base import http1, logs
+from kubette.component_base import logs
+from kubette.component_base.health_line import HealthLine
 from kubette.machines import spec
 from kubette.machines.forwarding import Candidate
 
@@ -27,6 +27,7 @@ class Backend:
     machine: spec.Machine
     has_power: bool = False
     failures: int = FALL  # down until it has answered once
+    line: HealthLine = field(default_factory=HealthLine)
 
     @property
     def is_up(self) -> bool:
@@ -46,6 +47,7 @@ class LoadBalancer:
             had, backend.has_power = backend.has_power, backend.machine.name in on
             if had and not backend.has_power:
                 backend.failures = FALL
+                backend.line.close()
                 self._on_down(backend.machine.name)
 
     def candidates(self) -> list[Candidate]:
@@ -68,7 +70,7 @@ class LoadBalancer:
             await asyncio.sleep(RECHECK_INTERVAL_S if in_doubt else CHECK_INTERVAL_S)
 
     async def _check(self, backend: Backend, context: ssl.SSLContext) -> None:
-        self.note(backend, await _answers(backend.machine.address, context))
+        self.note(backend, await _answers(backend, context))
 
     def note(self, backend: Backend, is_well: bool) -> None:
         """One more health check. Connections leave a server that does not answer once there is one that does: a slow server is better than none."""
@@ -86,16 +88,11 @@ class LoadBalancer:
                     self._on_down(each.machine.name)
 
 
-async def _answers(address: str, context: ssl.SSLContext) -> bool:
-    writer = None
+async def _answers(backend: Backend, context: ssl.SSLContext) -> bool:
+    address = backend.machine.address
     try:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
-            reader, writer = await asyncio.open_connection(address, spec.API_PORT, ssl=context)
-            # 401 and 403: it answers, but not to strangers.
-            return (await http1.Asking(reader, writer).get("/readyz", address)).status < 500
+            head, _ = await backend.line.get((address, spec.API_PORT), context, "/readyz", {"Host": address})
     except (OSError, TimeoutError, ValueError):
         return False
-    finally:
-        if writer is not None:
-            with contextlib.suppress(OSError):
-                writer.transport.abort()
+    return head.status < 500  # 401 and 403: it answers, but not to strangers

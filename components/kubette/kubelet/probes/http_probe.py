@@ -3,7 +3,6 @@
 Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
 """
 
-import asyncio
 import ssl
 import string
 import urllib.parse
@@ -12,8 +11,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.component_base import http1, version
+from kubette.component_base.health_line import HealthLine
 
-BODY_BYTES_MAX = 10 * 1024  # what upstream reads of a probe's answer
 REDIRECTS_MAX = 10
 
 
@@ -56,7 +55,6 @@ def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str) -
     headers = {
         "User-Agent": f"kube-probe/{'.'.join(map(str, version.major_minor()))}",
         "Accept": "*/*",
-        "Connection": "close",
     }
     for header in action.get("httpHeaders") or []:
         headers[header["name"]] = header.get("value", "")
@@ -74,10 +72,13 @@ def unverified() -> ssl.SSLContext:
     return context
 
 
-async def get(request: Request, context: ssl.SSLContext | None = None) -> tuple[int, dict[str, str], bytes]:
-    """Status, headers and the beginning of the body. Raises OSError or ProbeError; the caller sets the time limit."""
+async def get(request: Request, context: ssl.SSLContext | None = None, kept: HealthLine | None = None) -> tuple[int, dict[str, str], bytes]:
+    """Status, headers and the beginning of the body; over a connection of its own, unless one is `kept`.
+
+    Raises OSError or ProbeError; the caller sets the time limit.
+    """
     for _ in range(REDIRECTS_MAX):
-        status, headers, body = await _get_once(request, context)
+        status, headers, body = await _get_once(request, context, kept)
         location = headers.get("location", "")
         if status not in (301, 302, 303, 307, 308) or not location.startswith("/"):
             return status, headers, body
@@ -85,19 +86,21 @@ async def get(request: Request, context: ssl.SSLContext | None = None) -> tuple[
     raise ProbeError("stopped after 10 redirects")
 
 
-async def _get_once(request: Request, context: ssl.SSLContext | None) -> tuple[int, dict[str, str], bytes]:
+async def _get_once(request: Request, context: ssl.SSLContext | None, kept: HealthLine | None) -> tuple[int, dict[str, str], bytes]:
     if not request.host:
         raise ProbeError("no IP address")
     secure = (context or unverified()) if request.scheme == "https" else None
-    container = http1.Asking(*await asyncio.open_connection(request.host, request.port, ssl=secure))
+    host = f"[{request.host}]" if ":" in request.host else request.host
+    headers = {"Host": f"{host}:{request.port}", **{name.title(): value for name, value in request.headers.items()}}
+    headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
+    if kept is None:
+        headers.setdefault("Connection", "close")
+    line = kept or HealthLine()
     try:
-        host = f"[{request.host}]" if ":" in request.host else request.host
-        headers = {"Host": f"{host}:{request.port}", **{name.title(): value for name, value in request.headers.items()}}
-        headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
-        container.begin("GET", urllib.parse.quote(request.path, safe=string.punctuation), headers.items())
-        head = await container.answer()
-        return head.status, {name.lower(): value for name, value in head.headers}, await container.read_beginning(BODY_BYTES_MAX)
+        head, body = await line.get((request.host, request.port), secure, urllib.parse.quote(request.path, safe=string.punctuation), headers)
     except http1.ProtocolError as error:
         raise ProbeError(str(error)) from error
     finally:
-        container.writer.close()
+        if kept is None:
+            line.close()
+    return head.status, {name.lower(): value for name, value in head.headers}, body

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.component_base import logs
+from kubette.component_base.health_line import HealthLine
 from kubette.component_base.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
@@ -80,6 +81,7 @@ class Prober:
             worker = self._workers.pop(key)
             if worker.task is not None:
                 worker.task.cancel()
+            worker.line.close()
 
     def results(self, uid: str) -> ProbeResults:
         """What compute_pod_actions needs."""
@@ -173,7 +175,9 @@ class Prober:
         if not ip:
             raise http_probe.ProbeError("the pod has no IP address")
         if "httpGet" in spec:
-            return await _http(spec["httpGet"], worker.container, ip, timeout_s, self._tls)
+            # Departure: upstream dials anew for each probe. The control plane's readiness is asked each second; that it still listens, its liveness probes find out.
+            is_kept = worker.kind is Kind.READINESS and pod_spec.is_static(worker.pod) and spec["httpGet"].get("scheme") == "HTTPS"
+            return await _http(http_probe.request_of(spec["httpGet"], worker.container, ip), timeout_s, self._tls, worker.line if is_kept else None)
         if "tcpSocket" in spec:
             return await _tcp(spec["tcpSocket"], worker.container, ip, timeout_s)
         if "grpc" in spec:
@@ -194,7 +198,7 @@ class Prober:
 class _Worker:
     """One probe of one container name; the container behind it changes."""
 
-    __slots__ = ("container", "container_id", "kind", "pod", "poked", "spec", "state", "task")
+    __slots__ = ("container", "container_id", "kind", "line", "pod", "poked", "spec", "state", "task")
 
     def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
         self.kind, self.spec = kind, spec
@@ -203,14 +207,14 @@ class _Worker:
         self.container_id = ""
         self.state: ProbeState | None = None
         self.poked = asyncio.Event()
+        self.line = HealthLine()
         self.task: asyncio.Task[Any] | None = None
 
 
-async def _http(action: dict[str, Any], container: dict[str, Any], ip: str, timeout_s: float, context: ssl.SSLContext) -> tuple[Result, str]:
-    request = http_probe.request_of(action, container, ip)
+async def _http(request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None) -> tuple[Result, str]:
     try:
         async with asyncio.timeout(timeout_s):
-            status, _, body = await http_probe.get(request, context)
+            status, _, body = await http_probe.get(request, context, kept)
     except TimeoutError:
         return Result.FAILURE, f'Get "{request.url}": context deadline exceeded (Client.Timeout exceeded while awaiting headers)'
     except OSError as error:
