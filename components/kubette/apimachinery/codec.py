@@ -112,7 +112,7 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
         obj = decode_yaml(body, repeated)
     else:
         obj = decode_json(body)
-        if find_duplicates and _may_repeat(body, obj):
+        if find_duplicates and may_repeat(body, obj):
             repeated = [f'duplicate field "{path}"' for path in duplicate_keys(body)]
     if obj is None:
         obj = {}
@@ -121,7 +121,13 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
     return Decoded(obj, tuple(repeated))
 
 
-def _may_repeat(body: bytes, obj: Any) -> bool:
+def clone(obj: dict[str, Any]) -> dict[str, Any]:
+    """A deep copy of what is fit to be stored: writing and reading it takes a third of the time of a walk."""
+    cloned: dict[str, Any] = orjson.loads(orjson.dumps(obj))
+    return cloned
+
+
+def may_repeat(body: bytes, obj: Any) -> bool:
     """Each key has its colon: where the decoded value has as many as the text, none was lost. An escape could hide one."""
     try:
         return b"\\u003" in body or orjson.dumps(obj).count(b":") != body.count(b":")

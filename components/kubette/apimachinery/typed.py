@@ -3,6 +3,7 @@
 A *leaf* is a scalar or anything atomic. Maps, structs, sets and lists with keys are walked item by item.
 """
 
+import contextlib
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import field_set, go_values
@@ -137,9 +138,12 @@ def compare(old: Any, new: Any, schema: Schema) -> Comparison:
 
 
 def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
-    if old == new and old is not _ABSENT:
+    if old is _ABSENT:
+        return _whole(new, schema), {}, {}
+    if new is _ABSENT:
+        return {}, {}, _whole(old, schema)
+    if old == new:
         return {}, {}, {}
-    present = old if old is not _ABSENT else new
     walked: tuple[dict[str, Any], dict[str, Any]] | None = None
     if _is_map(schema) and _fits(old, dict) and _fits(new, dict):
         walked = (old if isinstance(old, dict) else {}, new if isinstance(new, dict) else {})
@@ -148,12 +152,7 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
             walked = (_grouped(old if isinstance(old, list) else [], schema), _grouped(new if isinstance(new, list) else [], schema))
         except TypedError:
             walked = None  # an invalid list is one leaf: the update is not refused for it
-    assert present is not _ABSENT
     if walked is None or not (walked[0] or walked[1]):
-        if old is _ABSENT:
-            return field_set.leaf(), {}, {}
-        if new is _ABSENT:
-            return {}, {}, field_set.leaf()
         return {}, field_set.leaf(), {}
     added: Trie = {}
     modified: Trie = {}
@@ -171,11 +170,20 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
             modified[element] = one_modified
         if one_removed:
             removed[element] = one_removed
-    if old is _ABSENT:
-        added[MEMBER] = {}
-    elif new is _ABSENT:
-        removed[MEMBER] = {}
     return added, modified, removed
+
+
+def _whole(value: Any, schema: Schema) -> Trie:
+    """A value that comes or goes as a whole: it and all that is in it."""
+    below: Trie = {}
+    if isinstance(value, dict) and _is_map(schema):
+        below = {"f:" + name: _whole(item, _field(schema, name)) for name, item in value.items()}
+    elif isinstance(value, list) and _is_list(schema):
+        with contextlib.suppress(TypedError):
+            grouped = _grouped(value, schema).items()
+            below = {element: field_set.leaf() if twins else _whole(item, schema.items or ANY) for element, (item, *twins) in grouped}
+    below[MEMBER] = {}
+    return below
 
 
 def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
@@ -194,7 +202,7 @@ def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie
 
 
 def _fits(value: Any, type: type) -> bool:
-    return value is _ABSENT or value is None or isinstance(value, type)
+    return value is None or isinstance(value, type)
 
 
 # --- field sets -------------------------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@ one walk here. What a *valid* value is (ranges, references, immutability) is the
 """
 
 import re
+from collections.abc import Collection
 from typing import Any
 
 from kubette.apimachinery import empty_fields, go_structs, go_values, quantity, timestamps
@@ -28,12 +29,15 @@ class DecodeError(ValueError):
         self.value, self.schema = value, schema
 
 
-def conform(obj: dict[str, Any], schema: Schema) -> list[str]:
-    """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were dropped."""
+def conform(obj: dict[str, Any], schema: Schema, sound: Collection[str] = ()) -> list[str]:
+    """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were dropped.
+
+    `sound` names fields of a built-in kind that have been through this, and need no second look.
+    """
     if schema.conform is not None:
         return schema.conform(obj)
     unknown: list[str] = []
-    _struct(obj, schema, "", unknown)
+    _struct(obj, schema, "", unknown, sound)
     return unknown
 
 
@@ -138,7 +142,7 @@ def overflowed(value: Any, schema: Schema | None) -> Any:
     return (value + 2**31) % 2**32 - 2**31 if type(value) is int and schema.format == "int32" else value
 
 
-def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) -> None:
+def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str], sound: Collection[str] = ()) -> None:
     properties = schema.properties
     dropped: list[str] = []
     for name, value in obj.items():
@@ -153,6 +157,8 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str]) 
             continue
         if type(value) is str and value and field.type == "string" and not field.format:
             continue  # most fields: it saves the path and a call
+        if name in sound:
+            continue
         where = f"{path}.{name}" if path else name
         value = obj[name] = _value(value, field, schema, where, unknown)
         if not value and _is_omitted(name, value, field, schema):

@@ -1,6 +1,6 @@
 """A request's body as an object of the kind its path names, typed and pruned, with what the client wants to be told about its fields."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from kubette.apimachinery import codec, go_values, protobuf, status, validation
@@ -99,6 +99,7 @@ def conform(
     field_validation: str,
     duplicates: tuple[str, ...] = (),
     refusal: Callable[[str, validation.DecodeError | None], ApiError] | None = None,
+    sound: Collection[str] = (),
 ) -> None:
     """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the error of a text."""
     kind, version = str(obj["kind"]), str(obj["apiVersion"])
@@ -107,7 +108,7 @@ def conform(
     unknown: list[str] = []
     if schema is not None:
         try:
-            unknown = validation.conform(obj, schema)
+            unknown = validation.conform(obj, schema, sound)
         except validation.DecodeError as error:
             raise refuse(str(error), error) from None
     if not isinstance(obj.get("metadata"), dict):

@@ -2,8 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta, names, status
-from kubette.apimachinery.validation import copy
+from kubette.apimachinery import codec, meta, names, status
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.record import Record
@@ -30,7 +29,7 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
     prefix = meta.metadata(obj).get("generateName") if not meta.name(obj) else ""
     attempts = GENERATE_ATTEMPTS if prefix else 1
     for attempt in range(attempts):
-        candidate = copy(obj) if attempts > 1 else obj
+        candidate = codec.clone(obj) if attempts > 1 else obj
         if prefix:
             meta.metadata(candidate)["name"] = names.generate(prefix, call.core.rng)
         try:

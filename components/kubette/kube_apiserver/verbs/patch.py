@@ -43,9 +43,9 @@ class Change:
             if self.type == JSON_PATCH:
                 patched = patch.json_patch(current, self.document)
             elif self.type == MERGE_PATCH:
-                patched = patch.merge_patch(validation.copy(current), self.document)
+                patched = patch.merge_patch(codec.clone(current), self.document)
             else:
-                patched = patch.strategic_merge_patch(validation.copy(current), validation.overflowed(self.document, schema), schema)
+                patched = patch.strategic_merge_patch(codec.clone(current), validation.overflowed(self.document, schema), schema)
         except patch.PatchError as error:
             if self.type == JSON_PATCH:
                 raise ApiError(422, "Invalid", REJECTED) from None  # upstream keeps the cause to itself
@@ -54,7 +54,7 @@ class Change:
         if self.type == STRATEGIC:
             # The result is made into this type, whichever it names.
             patched |= {name: text for name, text in own.items() if isinstance(patched.get(name, ""), str)}
-            shown = go_values.text(self.document)
+            shown = ""
         elif call.resource.kind.is_custom and schema is call.resource.schema:
             type_meta.check(patched, call.resource.kind)
             shown = keywords.canonical(patched).decode()
@@ -65,7 +65,7 @@ class Change:
         def refusal(why: str, error: validation.DecodeError | None) -> ApiError:
             if error is not None and self.type == STRATEGIC:
                 why = validation.unstructured_words(error)
-            return status.invalid("", "", [field_errors.invalid("patch", shown, why)])
+            return status.invalid("", "", [field_errors.invalid("patch", shown or go_values.text(self.document), why)])
 
         if self.type != STRATEGIC and (patched["apiVersion"], patched["kind"]) != (api_version, kind):
             try:
@@ -73,8 +73,14 @@ class Change:
             except codec.CodecError as error:
                 raise refusal(body.unreadable(error), None) from None
             raise refusal(body.not_registered(patched["apiVersion"], patched["kind"]), None)
-        body.conform(call, patched, schema, field_validation, self.duplicates, refusal)
+        body.conform(call, patched, schema, field_validation, self.duplicates, refusal, self._untouched(call))
         return patched
+
+    def _untouched(self, call: Call) -> list[str]:
+        """The large parts of the object that are still as they were stored."""
+        if self.type == JSON_PATCH or not call.resource.is_stored_version or any(name.startswith("$") for name in self.document):
+            return []
+        return [name for name in ("spec", "status") if name not in self.document]
 
 
 async def read(call: Call, field_validation: str) -> Change:
@@ -93,7 +99,7 @@ async def read(call: Call, field_validation: str) -> Change:
     except (codec.CodecError, patch.PatchError) as error:
         raise status.bad_request(f"{prefix}{error}") from None
     body.check_depth(call, document)
-    repeated = codec.duplicate_keys(raw) if field_validation != validation.IGNORE else ()
+    repeated = codec.duplicate_keys(raw) if field_validation != validation.IGNORE and codec.may_repeat(raw, document) else ()
     words = "json patch duplicate field" if patch_type == JSON_PATCH else "duplicate field"
     return Change(patch_type, document, tuple(f'{words} "{path}"' for path in repeated))
 

@@ -25,10 +25,10 @@ def partial_metadata(obj: Object, api_version: str) -> Object:
 def table(call: Call, records: Sequence[Record], metadata: Object, with_columns: bool = True) -> Object:
     """meta.k8s.io's Table: what `kubectl get` prints."""
     resource, wanted = call.resource, call.query.get("includeObject", "Metadata")
-    objects = [resource.to_served(found.object()) for found in records]
-    columns, rows = resource.strategy.table([found.object() for found in records], call.core.clock.wall())
+    stored = [found.object() for found in records]
+    columns, rows = resource.strategy.table(stored, call.core.clock.wall())
     version = f"meta.k8s.io/{call.form.version}"
-    for row, obj in zip(rows, objects, strict=True):
+    for row, obj in zip(rows, map(resource.to_served, stored), strict=True):
         if wanted == "Object":
             row["object"] = obj
         elif wanted == "None":
