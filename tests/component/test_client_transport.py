@@ -53,3 +53,32 @@ async def test_a_connection_that_is_closed_in_the_handshake_is_an_eof() -> None:
         async with Client(kubeconfig.from_document(document)) as client:
             with pytest.raises(TransportError, match=": EOF$"):
                 await client.request("GET", "/version")
+
+
+@pytest.mark.parametrize("is_gone", [True, False], ids=["the server is gone", "the server lives"])
+@pytest.mark.parametrize("method", ["PUT", "DELETE", "POST", "PATCH"])
+async def test_a_write_whose_kept_connection_breaks_is_sent_once_and_may_have_happened(method: str, is_gone: bool) -> None:
+    """A second try would be refused, by the port or for what the first one did, and that would pass for proof that nothing was done."""
+    writes: list[str] = []
+
+    async def answer(request: web.BaseRequest) -> web.Response:
+        if request.method == "GET":
+            return web.json_response({})
+        writes.append(request.method)
+        if len(writes) == 1:
+            if is_gone:
+                server.close()
+            assert request.transport is not None
+            request.transport.abort()
+        return web.json_response({}, status=409)
+
+    async with await asyncio.get_running_loop().create_server(web.Server(answer), "127.0.0.1", 0) as server:
+        async with Client(kubeconfig.ClientConfig(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")) as client:
+            await client.request("GET", "/version")
+            with pytest.raises(TransportError) as broken:
+                await client.request(method, "/thing", body={})
+            assert (writes, broken.value.definite) == ([method], False)
+            if is_gone:
+                with pytest.raises(TransportError, match="connection refused") as refused:
+                    await client.request(method, "/thing", body={})
+                assert refused.value.definite

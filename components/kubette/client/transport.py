@@ -1,7 +1,7 @@
 """One HTTP connection pool to one API server: TLS, credentials, timeouts, and failures in Go's words.
 
 Credentials that live in files follow their files: a rotated client certificate gives new connections, a rotated token the next
-request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent) or not.
+request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent) or not. A write is sent once.
 """
 
 import asyncio
@@ -27,6 +27,7 @@ KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 15, 5, 3
 CONNECT_TIMEOUT_S = 10.0
 IDLE_CONNECTION_S = 60.0  # below the 90 s after which servers close an idle connection
 MAX_CONNECTIONS = 512  # watches hold one each; more requests than this wait for a free one
+_RESENT_WRITES = frozenset({"PUT", "DELETE"})  # what aiohttp takes for harmless to repeat, and Go's client does not
 
 
 class TransportError(Exception):
@@ -35,6 +36,22 @@ class TransportError(Exception):
     def __init__(self, message: str, definite: bool) -> None:
         super().__init__(message)
         self.definite = definite
+
+
+class _NotAgain(Exception):
+    """Carries an error past aiohttp's second try."""
+
+    def __init__(self, error: Exception) -> None:
+        super().__init__()
+        self.error = error
+
+
+async def _once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """aiohttp tells of its second try alone: a refused connection or a conflict would hide that the first one was carried out."""
+    try:
+        return await send(request)
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        raise _NotAgain(error) from None
 
 
 class _FileCredentials:
@@ -176,10 +193,12 @@ class Transport:
                 server_hostname=self.config.tls_server_name or None,
                 allow_redirects=False,
                 read_bufsize=1 << 18,
+                middlewares=(_once,) if method in _RESENT_WRITES else None,
             )
             code = str(response.status)
             return response
-        except (TimeoutError, aiohttp.ClientError, OSError) as error:
+        except (TimeoutError, aiohttp.ClientError, OSError, _NotAgain) as failure:
+            error = failure.error if isinstance(failure, _NotAgain) else failure
             raise TransportError(f'{method.capitalize()} "{url}": {self.describe(error)}', is_definite(error)) from error
         finally:
             if self.metrics is not None:
