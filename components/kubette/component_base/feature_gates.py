@@ -58,6 +58,7 @@ GATES: dict[str, tuple[Stage, ...]] = {
     "PodObservedGenerationTracking": (Stage(33, ALPHA, False), Stage(34, BETA, True), Stage(35, STABLE, True, True)),
     "PodTopologyLabelsAdmission": (Stage(33, ALPHA, False), Stage(35, BETA, True)),
     "PreferSameTrafficDistribution": (Stage(33, ALPHA, False), Stage(34, BETA, True), Stage(35, STABLE, True, True)),
+    "PreventStaticPodAPIReferences": (Stage(34, BETA, True),),
     "ReduceDefaultCrashLoopBackOffDecay": (Stage(33, ALPHA, False),),
     "WatchList": (Stage(27, ALPHA, False), Stage(32, BETA, True), Stage(33, BETA, False), Stage(34, BETA, True)),
 }

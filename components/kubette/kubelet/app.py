@@ -33,6 +33,7 @@ from kubette.kubelet.pods.pod_workers import PodWorkers
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.serving.certificates import ClientCertificates
+from kubette.kubelet.sources import static_pods
 from kubette.kubelet.sources.mirror_pods import MirrorPods
 from kubette.kubelet.sources.pod_sources import ApiSource, FileSource
 from kubette.kubelet.sources.url_source import UrlSource
@@ -151,11 +152,14 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.changed, counter)
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
-    files = FileSource(settings.static_pod_path, settings.node_name, clock, settings.file_check_frequency_s, agent.put_pod, agent.remove_pod)
+    may_reference = static_pods.may_reference(settings.features)
+    files = FileSource(
+        settings.static_pod_path, settings.node_name, clock, settings.file_check_frequency_s, agent.put_pod, agent.remove_pod, may_reference
+    )
     web = None
     if settings.static_pod_url:
         headers, period_s = settings.static_pod_url_header, settings.http_check_frequency_s
-        web = UrlSource(settings.static_pod_url, headers, settings.node_name, clock, period_s, agent.put_pod, agent.remove_pod)
+        web = UrlSource(settings.static_pod_url, headers, settings.node_name, clock, period_s, agent.put_pod, agent.remove_pod, may_reference)
         scope.start(web.run(), name="url source")
     api = ApiSource(client, settings.node_name, agent.put_pod, agent.remove_pod) if client else None
 

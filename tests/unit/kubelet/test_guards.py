@@ -2,14 +2,17 @@
 
 import asyncio
 import errno
+import json
 import os
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.containers.container_inputs import sub_path_of
 from kubette.kubelet.serving import log_reader, server
-from kubette.kubelet.sources import pod_sources
+from kubette.kubelet.sources import pod_sources, static_pods, url_source
 from kubette.runtime import rootfs
 from kubette.stdx import beneath
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -77,3 +80,49 @@ def test_files_that_are_no_manifests_keep_no_other_from_running(tmp_path: Path, 
     started: list[str] = []
     pod_sources.FileSource(str(folder), "n", SYSTEM_CLOCK, 20, lambda pod: started.append(pod["metadata"]["name"]), lambda _: None).scan()
     assert sorted(started) == ["linked-n", "plain-n"]
+
+
+def naming(container: dict[str, Any] | None = None, volume: dict[str, Any] | None = None, **spec: Any) -> str:
+    whole = {"containers": [{"name": "c", "image": "x", **(container or {})}], "volumes": [{"name": "v", **(volume or {})}], **spec}
+    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "naming"}, "spec": whole})
+
+
+@pytest.mark.parametrize(
+    ("manifest", "what"),
+    [
+        (naming(volume={"secret": {"secretName": "a"}}), "secrets"),
+        (naming(imagePullSecrets=[{"name": "a"}]), "secrets"),
+        (naming({"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "a", "key": "a"}}}]}), "secrets"),
+        (naming(initContainers=[{"name": "i", "image": "x", "envFrom": [{"configMapRef": {"name": "a"}}]}]), "configmaps"),
+        (naming(volume={"projected": {"sources": [{"configMap": {"name": "a"}}]}}), "configmaps"),
+        (naming(volume={"projected": {"sources": [{"serviceAccountToken": {"path": "a"}}]}}), "serviceaccounts (via projected volumes)"),
+        (naming(serviceAccountName="a"), "serviceaccounts"),
+        (naming(volume={"persistentVolumeClaim": {"claimName": "a"}}), "persistentvolumeclaims"),
+        (naming(resourceClaims=[{"name": "a", "resourceClaimName": "a"}]), "resourceclaims"),
+    ],
+    ids=lambda text: "" if "{" in text else text,
+)
+def test_a_static_pod_that_names_an_object_of_the_api_is_skipped(tmp_path: Path, manifest: str, what: str) -> None:
+    (tmp_path / "naming").write_text(manifest)
+    (tmp_path / "plain").write_text(GOOD % "plain")
+    started: list[Any] = []
+    pod_sources.FileSource(str(tmp_path), "n", SYSTEM_CLOCK, 20, started.append, started.remove).scan()
+    with pytest.raises(static_pods.InvalidManifest) as refusal:
+        url_source.UrlSource("http://web", {}, "n", SYSTEM_CLOCK, 20, started.append, started.remove).take(manifest.encode())
+    assert str(refusal.value) == f"static pods may not reference {what}"
+    assert [pod["metadata"]["name"] for pod in started] == ["plain-n"]
+
+
+def test_a_static_pod_may_be_told_of_itself() -> None:
+    assert static_pods.from_manifest(json.loads(naming(volume={"projected": {"sources": [{"downwardAPI": {}}]}})), "/a", "n", "now")
+
+
+@pytest.mark.parametrize(
+    ("release", "gates", "runs"), [("v1.33.0", {}, True), ("v1.34.0", {}, False), ("v1.34.0", {"PreventStaticPodAPIReferences": False}, True)]
+)
+def test_release_and_gate_decide_whether_a_static_pod_may_name_a_secret(tmp_path: Path, release: str, gates: dict[str, bool], runs: bool) -> None:
+    (tmp_path / "naming").write_text(naming(volume={"secret": {"secretName": "a"}}))
+    started: list[Any] = []
+    may = static_pods.may_reference(FeatureGates(release, gates))
+    pod_sources.FileSource(str(tmp_path), "n", SYSTEM_CLOCK, 20, started.append, started.remove, may).scan()
+    assert bool(started) == runs

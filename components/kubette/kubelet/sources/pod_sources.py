@@ -49,8 +49,18 @@ class Told:
 class FileSource:
     """`put` and `remove` are called with static pods."""
 
-    def __init__(self, path: str, node_name: str, clock: Clock, rescan_s: float, put: Callable[[Pod], None], remove: Callable[[Pod], None]) -> None:
+    def __init__(
+        self,
+        path: str,
+        node_name: str,
+        clock: Clock,
+        rescan_s: float,
+        put: Callable[[Pod], None],
+        remove: Callable[[Pod], None],
+        may_reference: bool = False,
+    ) -> None:
         self._path, self._node_name, self._clock = path, node_name, clock
+        self._may_reference = may_reference
         self._rescan_s = max(rescan_s, RESCAN_S_MIN)
         self._told = Told(put, remove)
         self._by_file: dict[str, tuple[bytes, Pod | None]] = {}
@@ -116,7 +126,8 @@ class FileSource:
                 document = static_pods.checked(config_file.parse_document(content, file), file)
             except ConfigFileError as error:
                 raise static_pods.no_pod(file, error.cause) from error
-            pod = static_pods.from_manifest(document, file, self._node_name, timestamps.format_micro_time(self._clock.wall()))
+            now = timestamps.format_micro_time(self._clock.wall())
+            pod = static_pods.from_manifest(document, file, self._node_name, now, may_reference=self._may_reference)
         except static_pods.InvalidManifest as error:
             log.error("Could not process manifest file", err=error, path=file)
             return None

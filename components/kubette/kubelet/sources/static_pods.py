@@ -10,13 +10,25 @@ from typing import Any
 
 import orjson
 
-from kubette.api import priorities
+from kubette.api import pod_references, priorities
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 
 Object = dict[str, Any]
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
 PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
+# What a volume, or a source of a projected one, needs of the API, in upstream's words.
+_VOLUME_NEEDS = {
+    "azureFile": "secrets",
+    "csi": "csidrivers (via CSI volumes)",
+    "ephemeral": "persistentvolumeclaims (via ephemeral volumes)",
+    "glusterfs": "endpoints (via glusterFS volumes)",
+    "persistentVolumeClaim": "persistentvolumeclaims",
+    "clusterTrustBundle": "clustertrustbundles",
+    "podCertificate": "podcertificates",
+    "serviceAccountToken": "serviceaccounts (via projected volumes)",
+}
 
 
 class InvalidManifest(Exception):
@@ -46,12 +58,39 @@ def is_backup(path: str) -> bool:
     return name.endswith(BACKUPS) or (name.startswith("#") and name.endswith("#"))
 
 
-def from_manifest(document: Object, path: str, node_name: str, now_text: str, source: str = "file") -> Object:
+def may_reference(features: FeatureGates) -> bool:
+    """Whether a static pod may name objects of the API. NodeRestriction refuses the mirror of such a pod, so it would run unseen."""
+    return not features["PreventStaticPodAPIReferences"]
+
+
+def from_manifest(document: Object, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False) -> Object:
     """The static pod of one manifest; `path` is its address when `source` is http. Raises InvalidManifest."""
     try:
-        return _pod(document, path, node_name, now_text, source)
+        pod = _pod(document, path, node_name, now_text, source)
+        if not may_reference and (resource := _referenced(pod)):
+            raise InvalidManifest(f"static pods may not reference {resource}")
+        return pod
     except (AttributeError, LookupError, TypeError) as error:  # a kubelet has no schemas to hold the file against
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
+
+
+def _referenced(pod: Object) -> str:
+    """The first resource of the API of which the pod names an object, in the order of upstream's HasAPIObjectReference; empty for none."""
+    spec = pod["spec"]
+    if spec.get("serviceAccountName") or spec.get("serviceAccount"):
+        return "serviceaccounts"
+    named = {resource for resource, name in pod_references.references(pod) if name}
+    for resource in ("secrets", "configmaps"):
+        if resource in named:
+            return resource
+    if spec.get("resourceClaims"):
+        return "resourceclaims"
+    for volume in spec.get("volumes") or ():
+        for source in (volume, *((volume.get("projected") or {}).get("sources") or ())):
+            for field, resource in _VOLUME_NEEDS.items():
+                if source.get(field) is not None:
+                    return resource
+    return ""
 
 
 def _pod(document: Object, path: str, node_name: str, now_text: str, source: str) -> Object:

@@ -34,7 +34,9 @@ class UrlSource:
         period_s: float,
         put: Callable[[Pod], None],
         remove: Callable[[Pod], None],
+        may_reference: bool = False,
     ) -> None:
+        self._may_reference = may_reference
         self._url, self._node_name, self._clock, self._period_s = url, node_name, clock, period_s
         self._headers = [(name, value) for name, values in headers.items() for value in values]
         self._told = Told(put, remove)
@@ -52,7 +54,10 @@ class UrlSource:
         is_list = isinstance(document, dict) and document.get("kind") == "PodList"
         manifests = [{"apiVersion": "v1", "kind": "Pod", **item} for item in document.get("items") or ()] if is_list else [document]
         now = timestamps.format_micro_time(self._clock.wall())
-        found = [static_pods.from_manifest(static_pods.checked(one, self._url), self._url, self._node_name, now, "http") for one in manifests]
+        found = [
+            static_pods.from_manifest(static_pods.checked(one, self._url), self._url, self._node_name, now, "http", self._may_reference)
+            for one in manifests
+        ]
         self._told.follow({pod_spec.full_name(pod): pod for pod in found})
         self._content, self.has_synced = content, True
 
