@@ -25,6 +25,7 @@ from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.filters.in_flight import InFlight
+from kubette.kube_apiserver.filters.long_running import LongRunning
 from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.request_info import RequestInfo
@@ -76,10 +77,12 @@ class Server:
         options = core.config.options
         self._in_flight = InFlight(options.max_requests_inflight, options.max_mutating_requests_inflight)
         self._deadline_s = options.request_timeout
-        self._long_running = 0
+        self._long_running = LongRunning()
         metrics = core.metrics
         self._metrics = RequestMetrics(metrics, core.catalogue)
-        metrics.function("apiserver_longrunning_requests", "[STABLE] Requests that are long-running.", lambda: self._long_running)
+        metrics.function(
+            "apiserver_longrunning_requests", "[STABLE] Requests that are long-running.", lambda: sum(self._long_running.by_user.values())
+        )
         self._current = metrics.gauge(
             "apiserver_current_inflight_requests", "[STABLE] Maximal number of currently used inflight request limit.", ("request_kind",)
         )
@@ -141,11 +144,11 @@ class Server:
             attrs = attributes(request, info, await authentication.impersonate(core.authorizer, request, user))
             trail.impersonated(attrs.user)
         if long_running:
-            self._long_running += 1
+            self._long_running.enter(user.name)  # not whom it impersonates: it could be any number of those
             try:
                 return await self._authorized(request, info, attrs, audit_id, warnings)
             finally:
-                self._long_running -= 1
+                self._long_running.leave(user.name)
         deadline_s = self._deadline_of(request.query)
         try:
             async with asyncio.timeout(deadline_s), self._seat(request, attrs, deadline_s):

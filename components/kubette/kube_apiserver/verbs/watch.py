@@ -1,12 +1,13 @@
 """Watch: the current state or a revision, then every change, as lines of JSON, frames of Protobuf or WebSocket messages.
 
 The watcher is a position in the cache's log (see `storage.cacher`). Per wake-up it takes all that is new, filters, and writes the frames in
-one piece; the frames are encoded once for all watchers that see an event alike. A client too slow for the log loses its place and is cut
+few pieces; the frames are encoded once for all watchers that see an event alike. A client too slow for the log loses its place and is cut
 off: it lists again. What goes wrong once the stream has begun is an ERROR event, as upstream has it.
 """
 
 import asyncio
-from collections.abc import Iterable, Sequence
+import contextlib
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Protocol, cast
 
 import orjson
@@ -27,7 +28,7 @@ from kubette.kube_apiserver.verbs import options, render
 from kubette.kube_apiserver.verbs.selection import Selection
 
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
-CHUNK_BYTES = 256 * 1024  # written at once while the initial state is sent
+CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
 
 
@@ -37,6 +38,30 @@ class Sink(Protocol):
     async def send(self, frames: Iterable[bytes]) -> None: ...
 
 
+@contextlib.asynccontextmanager
+async def _patience(connection: web.RequestHandler) -> AsyncIterator[None]:
+    """For a write that waits. Raises ConnectionResetError: a polite end would wait behind all that the peer has not taken."""
+    try:
+        async with asyncio.timeout(WRITE_TIMEOUT_S):
+            yield
+    except TimeoutError:
+        if connection.transport is not None:
+            connection.transport.abort()
+        raise ConnectionResetError("the watcher does not read") from None
+
+
+def _pieces(frames: Iterable[bytes]) -> Iterator[bytes]:
+    piece, size = [], 0
+    for frame in frames:
+        piece.append(frame)
+        size += len(frame)
+        if size >= CHUNK_BYTES:
+            yield b"".join(piece)
+            piece, size = [], 0
+    if piece:
+        yield b"".join(piece)
+
+
 class _Chunks:
     """Frames one after another in a chunked response."""
 
@@ -44,20 +69,21 @@ class _Chunks:
         self._writer, self._connection = cast(StreamWriter, request.writer), request.protocol
 
     async def send(self, frames: Iterable[bytes]) -> None:
-        await self._writer.write(b"".join(frames), drain=False)
-        if self._connection.writing_paused:  # only then a timer: it costs as much as the writing
-            async with asyncio.timeout(WRITE_TIMEOUT_S):
-                await self._writer.drain()
+        for piece in _pieces(frames):
+            await self._writer.write(piece, drain=False)
+            if self._connection.writing_paused:  # only then a timer: it costs as much as the writing
+                async with _patience(self._connection):
+                    await self._writer.drain()
 
 
 class _Messages:
     """Frames as WebSocket messages: text, or binary for Protobuf."""
 
-    def __init__(self, socket: web.WebSocketResponse, is_protobuf: bool) -> None:
-        self._socket, self._is_protobuf = socket, is_protobuf
+    def __init__(self, request: web.BaseRequest, socket: web.WebSocketResponse, is_protobuf: bool) -> None:
+        self._connection, self._socket, self._is_protobuf = request.protocol, socket, is_protobuf
 
     async def send(self, frames: Iterable[bytes]) -> None:
-        async with asyncio.timeout(WRITE_TIMEOUT_S):
+        async with _patience(self._connection):
             for frame in frames:
                 if self._is_protobuf:
                     await self._socket.send_bytes(protobuf_encoding.unframed(frame))
@@ -79,7 +105,7 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
         socket = web.WebSocketResponse(heartbeat=None, autoping=True, protocols=offered[:1])
         await socket.prepare(request)
         audit.started(request, 101)
-        await watcher.run(_Messages(socket, call.form.is_protobuf))
+        await watcher.run(_Messages(request, socket, call.form.is_protobuf))
         await socket.close()
         return socket
     content_type = f"{call.form.media_type};stream=watch" if call.form.is_protobuf else "application/json"

@@ -1,0 +1,28 @@
+"""Pure: how many watches, logs and streams one user may hold open.
+
+Upstream has no such limit. Here each is a connection of its own, and one user's leak would take the descriptors that all others need.
+"""
+
+from kubette.apimachinery import status
+from kubette.kube_apiserver.filters.in_flight import MESSAGE, RETRY_AFTER_S
+
+PER_USER_MAX = 5000  # many may be one user: every kube-proxy is, and a thousand kubelets of a scale test
+
+
+class LongRunning:
+    """Counts; `enter` and `leave` come in pairs."""
+
+    def __init__(self) -> None:
+        self.by_user: dict[str, int] = {}
+
+    def enter(self, user: str) -> None:
+        """Raises TooManyRequests."""
+        held = self.by_user.get(user, 0)
+        if held >= PER_USER_MAX:
+            raise status.too_many_requests(MESSAGE, RETRY_AFTER_S)
+        self.by_user[user] = held + 1
+
+    def leave(self, user: str) -> None:
+        self.by_user[user] -= 1
+        if not self.by_user[user]:
+            del self.by_user[user]
