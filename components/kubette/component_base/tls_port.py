@@ -1,10 +1,14 @@
-"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the certificates of its moment."""
+"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the certificates of its moment.
+
+Upstream does not count connections that have not finished their handshake. `Handshakes` does: anybody can make them, without credentials.
+"""
 
 import asyncio
 import contextlib
 import socket
 import ssl
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Coroutine
+from typing import Any
 
 from kubette.component_base import logs
 from kubette.stdx.tasks import Scope
@@ -12,13 +16,47 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 BACKLOG = 1024
-HANDSHAKE_TIMEOUT_S = 32.0  # upstream's ReadHeaderTimeout
+HANDSHAKE_TIMEOUT_S = 10.0  # etcd's, and as long as client-go waits for one (TLSHandshakeTimeout)
+HANDSHAKES_MAX = 2048  # of one port; a thousand nodes that come back at once, with two connections each, fit
 ACCEPT_RETRY_S = 0.5
 _HTTP_BEGINNINGS = (b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO")
 _NOT_HTTPS = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
 NewProtocol = Callable[[], asyncio.Protocol]
 CurrentContext = Callable[[], ssl.SSLContext]
+
+
+class Handshakes:
+    """Those of one port that are under way. The oldest makes room: if the newest were refused, silent connections would keep everybody out."""
+
+    def __init__(self, scope: Scope) -> None:
+        self._scope = scope
+        self._pending: dict[asyncio.Task[None], None] = {}  # a set, oldest first
+
+    @property
+    def is_full(self) -> bool:
+        return len(self._pending) >= HANDSHAKES_MAX
+
+    def start(self, connection: socket.socket, greeting: Coroutine[Any, Any, None]) -> None:
+        """`connection` is closed when `greeting` has ended, unless that has given it to `secure`."""
+        if self.is_full:
+            oldest = next(iter(self._pending))
+            del self._pending[oldest]
+            oldest.cancel()
+        task = self._scope.start(greeting, "TLS handshake")
+        self._pending[task] = None
+
+        def ended(_: object) -> None:
+            self._pending.pop(task, None)
+            connection.close()  # not by the task: it may be cancelled before its first line
+
+        task.add_done_callback(ended)
+
+
+async def secure(connection: socket.socket, new_protocol: NewProtocol, context: ssl.SSLContext) -> None:
+    """The handshake; the connection is the protocol's from then on, or closed. Raises OSError, RuntimeError."""
+    handed_over = socket.socket(fileno=connection.detach())
+    await asyncio.get_running_loop().connect_accepted_socket(new_protocol, handed_over, ssl=context, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
 
 
 @contextlib.asynccontextmanager
@@ -28,11 +66,11 @@ async def listening(new_protocol: NewProtocol, host: str, port: int, context: Cu
     with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
         listener.setblocking(False)
         async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
-            scope.start(_accept(listener, greetings, new_protocol, context), f"port {port}")
+            scope.start(_accept(listener, Handshakes(greetings), new_protocol, context), f"port {port}")
             yield listener.getsockname()[1]
 
 
-async def _accept(listener: socket.socket, scope: Scope, new_protocol: NewProtocol, context: CurrentContext) -> None:
+async def _accept(listener: socket.socket, handshakes: Handshakes, new_protocol: NewProtocol, context: CurrentContext) -> None:
     while True:
         try:
             connection, peer = listener.accept()
@@ -43,22 +81,21 @@ async def _accept(listener: socket.socket, scope: Scope, new_protocol: NewProtoc
             await asyncio.sleep(ACCEPT_RETRY_S)
         else:
             connection.setblocking(False)
-            scope.start(_greet(connection, f"{peer[0]}:{peer[1]}", new_protocol, context))
+            handshakes.start(connection, _greet(connection, f"{peer[0]}:{peer[1]}", new_protocol, context))
+            if handshakes.is_full:
+                await asyncio.sleep(0)  # a flood never lets `accept` wait, and those that made room must get to close
 
 
 async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol, context: CurrentContext) -> None:
     try:
-        with connection:
-            async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
-                await _wait_readable(connection)
+        async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
+            await _wait_readable(connection)
             if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
                 connection.recv(1 << 16)  # closing with unread bytes would reset the connection, and the answer be lost
                 connection.send(_NOT_HTTPS)
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
                 return
-            handed_over = socket.socket(fileno=connection.detach())
-        loop = asyncio.get_running_loop()
-        await loop.connect_accepted_socket(new_protocol, handed_over, ssl=context(), ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
+            await secure(connection, new_protocol, context())
     except (OSError, RuntimeError) as error:  # the latter is uvloop's word for a connection that was reset
         log.v(2, f"http: TLS handshake error from {peer}", err=error)
 

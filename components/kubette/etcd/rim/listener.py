@@ -10,6 +10,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
+from kubette.component_base import tls_port
 from kubette.component_base.run import StartupError
 from kubette.etcd.rim import http1, tcp
 from kubette.etcd.rim.http2 import PREFACE, Connection, Handler
@@ -17,7 +18,6 @@ from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
 FIRST_BYTES_TIMEOUT_S = 30.0
-TLS_HANDSHAKE_TIMEOUT_S = 10.0
 _BYTES_OF_A_BYTE = 3  # in a form; JSON's base64 needs less
 _SNIFF = 4  # "PRI " cannot begin an HTTP/1.1 request
 
@@ -122,6 +122,26 @@ class Sniffer(asyncio.Protocol):
         return None
 
 
+class _Greeter(asyncio.Protocol):
+    """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can be neither seen nor ended."""
+
+    def __init__(self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext) -> None:
+        self._handshakes, self._new_protocol, self._context = handshakes, new_protocol, context
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        try:
+            connection = socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno()))
+        except OSError:  # out of descriptors
+            return
+        finally:
+            transport.close()
+        self._handshakes.start(connection, self._greet(connection))
+
+    async def _greet(self, connection: socket.socket) -> None:
+        with contextlib.suppress(Exception):  # the context logs why; whatever a stranger sends, this connection ends and not the member
+            await tls_port.secure(connection, self._new_protocol, self._context)
+
+
 async def listen(
     url: str,
     context: ssl.SSLContext | None,
@@ -146,7 +166,7 @@ async def listen(
     loop = asyncio.get_running_loop()
     context = context if secure else None
     max_body_bytes = max(http1.MAX_BODY_BYTES, _BYTES_OF_A_BYTE * max_request_bytes)
-    handshake_s = TLS_HANDSHAKE_TIMEOUT_S if context is not None else None
+    handshake_s = tls_port.HANDSHAKE_TIMEOUT_S if context is not None else None
 
     def protocol() -> Sniffer:
         return Sniffer(grpc, http, scope, streams_body, gatekeeper, max_body_bytes)
@@ -163,15 +183,14 @@ async def listen(
         except OSError as error:
             raise StartupError(f"listen unix {path}: bind: {(error.strerror or str(error)).lower()}") from error
     host, port = parts.hostname or "", parts.port or 0
+    handshakes = tls_port.Handshakes(scope)
     try:
         server = await loop.create_server(
-            protocol,
+            protocol if context is None else lambda: _Greeter(handshakes, protocol, context),
             host,
             port,
             family=socket.AF_UNSPEC,
             backlog=BACKLOG,
-            ssl=context,
-            ssl_handshake_timeout=handshake_s,
             reuse_address=True,
             reuse_port=reuse_port or None,
             start_serving=not later,
