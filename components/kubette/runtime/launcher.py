@@ -113,6 +113,12 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
     """Become the program: our own without exec (their imports are shared pages already), any other by exec."""
     environment: dict[str, str] = process["env"]
     argv: list[str] = process["argv"]
+    # A C string ends at a NUL. Python's own error for one would come too late for a program of ours, which has been reported as started by then.
+    for name, value in environment.items():
+        if "\0" in name + value:
+            raise LaunchError(f'invalid environment variable "{name}": value contains nul byte (\\x00)')
+    if any("\0" in word for word in argv):
+        raise LaunchError(f"exec {argv[0]}: invalid argument")
     path = _find(argv[0], environment.get("PATH", ""))
     os.umask(0o022)
     module = programs.get(path)

@@ -16,6 +16,7 @@ Object = dict[str, Any]
 SHOWN_BYTES_MAX = 30  # of a body that is no object
 FREE_DEPTH_MAX = 100  # every walk along a value is recursive
 _ENCODER_DEPTH_MAX = 255
+CONTAINERS_MAX = 10_000  # of one list; with their defaults and managed fields they are more than etcd takes
 SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # how upstream's table of kinds calls itself
 
 
@@ -104,6 +105,7 @@ def conform(
     kind, version = str(obj["kind"]), str(obj["apiVersion"])
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
     check_depth(call, obj)
+    check_containers(call, obj)
     unknown: list[str] = []
     if schema is not None:
         try:
@@ -129,6 +131,15 @@ def check_depth(call: Call, document: Object | list[Any]) -> None:
             # Managed fields repeat the object a few levels further down.
             if _depth(part) > FREE_DEPTH_MAX + (10 if name == "metadata" else 0):
                 raise status.bad_request(f"exceeded max depth: a {kind.kind} may be nested {FREE_DEPTH_MAX} levels deep")
+
+
+def check_containers(call: Call, document: Any) -> None:
+    """A body has room for 100 000, and the server would stand still for seconds before etcd refuses them. Raises RequestEntityTooLarge."""
+    while isinstance(document, dict) and not call.resource.kind.is_custom:
+        for field in ("containers", "initContainers", "ephemeralContainers"):
+            if isinstance(found := document.get(field), list) and len(found) > CONTAINERS_MAX:
+                raise status.request_entity_too_large(f"limit is {CONTAINERS_MAX} {field}")
+        document = document.get("spec") or document.get("template") or document.get("jobTemplate")
 
 
 def _may_be_deep(document: Any) -> bool:

@@ -93,6 +93,7 @@ async def read(call: Call, field_validation: str) -> Change:
     except (codec.CodecError, patch.PatchError) as error:
         raise status.bad_request(f"{prefix}{error}") from None
     body.check_depth(call, document)
+    body.check_containers(call, document)
     repeated = codec.duplicate_keys(raw) if field_validation != validation.IGNORE else ()
     words = "json patch duplicate field" if patch_type == JSON_PATCH else "duplicate field"
     return Change(patch_type, document, tuple(f'{words} "{path}"' for path in repeated))
@@ -169,6 +170,7 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
         for text in repeated:
             call.warn(text)
     body.check_depth(call, config)
+    body.check_containers(call, config)
     return config
 
 
