@@ -221,4 +221,4 @@ def _refusal(code: int, body: bytes) -> Answer:
     return Answer(orjson.dumps(status.ApiError(code, _REASONS.get(code, ""), text).to_status()), code)
 
 
-_REASONS = {400: "BadRequest", 403: "Forbidden", 404: "NotFound", 500: "InternalError"}
+_REASONS = {400: "BadRequest", 403: "Forbidden", 404: "NotFound", 429: "TooManyRequests", 500: "InternalError"}

@@ -3,9 +3,10 @@
 Following waits for the kernel's word about the file, and once a second makes sure that the container still runs.
 """
 
+import asyncio
 import contextlib
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import BinaryIO
 
@@ -44,13 +45,14 @@ def tail_position(file: BinaryIO, lines: int, end: int) -> int:
     return 0
 
 
-async def read(path: str, options: Options, is_running: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
-    """The text of the log, piece by piece. Raises OSError."""
+async def read(path: str, options: Options, is_running: Callable[[], Awaitable[bool]], is_notified: bool = True) -> AsyncGenerator[bytes, None]:
+    """The text of the log, piece by piece. A follower that is not notified looks once a second. Raises OSError."""
     left = options.limit_bytes
-    with _open(path) as opened, contextlib.ExitStack() as stack:
-        file: BinaryIO = opened
+    file = _open(path)
+    with contextlib.ExitStack() as stack:
+        stack.callback(lambda: file.close())  # whichever it is by then
         watcher: inotify.Watcher | None = None
-        if options.follow:
+        if options.follow and is_notified:
             watcher = stack.enter_context(inotify.Watcher())
             watcher.add(path, inotify.CHANGES_OF_FILE)
         # So many lines are so many, even if the container goes on writing.
@@ -69,15 +71,17 @@ async def read(path: str, options: Options, is_running: Callable[[], Awaitable[b
                 if left is not None and left <= 0:
                     return
                 continue
-            if watcher is None or stopped:
+            if not options.follow or stopped:
                 return
             renewed = _rotated(file, path)
             if renewed is not None:
-                file = stack.enter_context(renewed)
-                rest = b""
-                watcher.add(path, inotify.CHANGES_OF_FILE)
+                file.close()  # else it takes room on the disk for as long as somebody follows
+                file, rest = renewed, b""
+                if watcher is not None:
+                    watcher.add(path, inotify.CHANGES_OF_FILE)
                 continue
-            if not await watcher.wait(CHECK_S) and not await is_running():
+            has_changed = await (asyncio.sleep(CHECK_S, False) if watcher is None else watcher.wait(CHECK_S))
+            if not has_changed and not await is_running():
                 # One more look: the last lines may have been written just before the end.
                 stopped = True
 

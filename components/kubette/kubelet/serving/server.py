@@ -37,6 +37,9 @@ log = logs.logger(__name__)
 
 Object = dict[str, Any]
 METRICS_TYPE = "text/plain; version=0.0.4"
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+STREAMS_MAX = 512  # logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
+NOTIFIED_STREAMS_MAX = 16  # beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
 
 
 class KubeletServer:
@@ -47,6 +50,7 @@ class KubeletServer:
     ) -> None:
         self._config, self._cri, self._agent, self._pods, self._node = config, cri, agent, pods, node
         self._metrics, self._statistics = metrics, statistics
+        self._streams = 0
 
     def install(self, app: web.Application, read_only: bool = False) -> None:
         """Add the routes; with `read_only` those of the port that asks nobody who he is."""
@@ -63,15 +67,27 @@ class KubeletServer:
         routes.add_get("/configz", self.configz)
         if not self._config.debugging_handlers:
             return
-        routes.add_get("/containerLogs/{namespace}/{pod}/{container}", self.container_logs)
+        routes.add_get("/containerLogs/{namespace}/{pod}/{container}", self._counted(self.container_logs))
         routes.add_get("/logs/{path:.*}", self.node_logs)
         for verb, handler in (("exec", self.exec), ("attach", self.attach), ("run", self.run)):
             for path in (f"/{verb}/{{namespace}}/{{pod}}/{{container}}", f"/{verb}/{{namespace}}/{{pod}}/{{uid}}/{{container}}"):
-                routes.add_post(path, handler)
-                routes.add_get(path, handler)
+                routes.add_post(path, self._counted(handler))
+                routes.add_get(path, self._counted(handler))
         for path in ("/portForward/{namespace}/{pod}", "/portForward/{namespace}/{pod}/{uid}"):
-            routes.add_post(path, self.port_forward)
-            routes.add_get(path, self.port_forward)
+            routes.add_post(path, self._counted(self.port_forward))
+            routes.add_get(path, self._counted(self.port_forward))
+
+    def _counted(self, handler: Handler) -> Handler:
+        async def counted(request: web.Request) -> web.StreamResponse:
+            if self._streams >= STREAMS_MAX:
+                return web.Response(status=429, text="maximum number of in-flight requests exceeded\n", headers={"Retry-After": "1"})
+            self._streams += 1
+            try:
+                return await handler(request)
+            finally:
+                self._streams -= 1
+
+        return counted
 
     # Lists and figures
 
@@ -149,17 +165,18 @@ class KubeletServer:
         response = web.StreamResponse(headers={"Content-Type": "text/plain", "X-Content-Type-Options": "nosniff"})
         response.enable_chunked_encoding()
         try:
-            pieces = log_reader.read(path, options, is_running)
+            pieces = log_reader.read(path, options, is_running, is_notified=self._streams <= NOTIFIED_STREAMS_MAX)
             first = await anext(pieces, b"")
         except FileNotFoundError:
             return web.Response(status=400, text=f"failed to try resolving symlinks in path {path!r}: lstat {path}: no such file or directory\n")
         except OSError as error:
             return web.Response(status=400, text=f'failed to open log file "{path}": {(error.strerror or str(error)).lower()}\n')
-        await response.prepare(request)
-        if first:
-            await response.write(first)
-            async for piece in pieces:
-                await response.write(piece)
+        async with contextlib.aclosing(pieces):
+            await response.prepare(request)
+            if first:
+                await response.write(first)
+                async for piece in pieces:
+                    await response.write(piece)
         await response.write_eof()
         return response
 
@@ -352,7 +369,7 @@ async def start(
     gatekeeper = Gatekeeper(config, client, SYSTEM_CLOCK)
 
     @web.middleware
-    async def authorized(request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]) -> web.StreamResponse:
+    async def authorized(request: web.Request, handler: Handler) -> web.StreamResponse:
         refusal = await gatekeeper.check(request)
         if refusal is not None:
             return refusal
