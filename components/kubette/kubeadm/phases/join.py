@@ -98,7 +98,15 @@ async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
     async with cluster_api.connect(bootstrap) as client:
 
         async def read() -> dict[str, str]:
-            found = await client.get(resources.SECRETS, "kube-system", "kubeadm-certs")
+            try:
+                found = await client.get(resources.SECRETS, "kube-system", "kubeadm-certs")
+            except ApiError as error:
+                if error.code != 404:
+                    raise
+                raise ConfigError(
+                    'error downloading certs: error downloading the secret: Secret "kubeadm-certs" was not found in the "kube-system" Namespace. '
+                    "This Secret might have expired. Please, run `kubeadm init phase upload-certs --upload-certs` on a control plane to generate a new one"
+                ) from None
             data: dict[str, str] = found["data"]
             return data
 
