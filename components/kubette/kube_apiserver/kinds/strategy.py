@@ -10,7 +10,7 @@ from typing import Any
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta
+from kubette.apimachinery import go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
@@ -207,8 +207,3 @@ def _read(obj: Object, path: str) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value)
-
-
-def immutable(obj: Any, old: Any, path: str) -> list[FieldError]:
-    """`field is immutable`, if it changed."""
-    return [] if obj == old else [field_errors.invalid(path, obj, field_errors.IMMUTABLE)]

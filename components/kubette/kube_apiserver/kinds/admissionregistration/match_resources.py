@@ -1,9 +1,10 @@
 """Pure: MatchResources: which requests a policy or its binding is about."""
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import names
 from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds.shared.rules import Errors, all_of, each, struct, text, unique, word
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 _RULES = each(all_of(struct(resourceNames=each(text(names.path_segment), unique())), rules.validate))
@@ -28,7 +29,9 @@ def default(match: Object | None) -> None:
         rules.default(rule)
 
 
-def only_mutable(match: Object | None, path: str) -> Errors:
+def only_mutable(match: Field) -> Errors:
     """A DELETE has no object that could be changed."""
-    operations = [one for rule in (match or {}).get("resourceRules", ()) for one in rule.get("operations", ())]
-    return [field_errors.not_supported(f"{path}.resourceRules.operations", one, _MUTABLE) for one in operations if one not in _MUTABLE]
+    # Upstream tells neither which rule it is nor which of its operations.
+    unnumbered = match["resourceRules"].showing(None)["operations"]
+    operations = [one.named_as(unnumbered) for rule in match["resourceRules"] for one in rule["operations"]]
+    return [error for one in operations for error in one.one_of(*_MUTABLE)]

@@ -3,13 +3,12 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.rules import Errors, required, struct, word
-from kubette.kube_apiserver.kinds.strategy import Object
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler
@@ -23,27 +22,27 @@ class MutatingAdmissionPolicyStrategy(PolicyStrategy):
     printer_columns = cells.columns("Name", "Mutations#", "ParamKind", "Age")
     counted = "mutations"
 
-    def validate_constraints(self, constraints: Object | None, path: str) -> Errors:
-        return match_resources.only_mutable(constraints, path)
+    def validate_constraints(self, constraints: Field) -> Errors:
+        return match_resources.only_mutable(constraints)
 
-    def validate_effects(self, obj: Object, compiler: "Compiler") -> Iterator[FieldError]:
-        spec = obj["spec"]
-        if not spec.get("mutations"):
-            yield field_errors.required("spec.mutations", "mutations must contain at least one item")
-        for at, mutation in enumerate(spec.get("mutations", ())):
-            path = f"spec.mutations[{at}]"
-            yield from _PATCH_TYPE(mutation, path) or _mutation(mutation, path, compiler)
-        yield from _REINVOCATION(spec, "spec")
+    def validate_effects(self, policy: Field, compiler: "Compiler") -> Iterator[FieldError]:
+        spec = policy["spec"]
+        if not spec["mutations"]:
+            yield from spec["mutations"].required("mutations must contain at least one item")
+        for mutation in spec["mutations"]:
+            yield from mutation.check(_PATCH_TYPE) or _mutation(mutation, compiler)
+        yield from spec.check(_REINVOCATION)
 
 
-def _mutation(mutation: Object, path: str, compiler: "Compiler") -> Iterator[FieldError]:
-    patch_type = mutation["patchType"]
+def _mutation(mutation: Field, compiler: "Compiler") -> Iterator[FieldError]:
+    patch_type = mutation["patchType"].value
     own = PATCH_FIELDS[patch_type]
-    if own not in mutation:
-        yield field_errors.required(f"{path}.{own}", f"must be specified when patchType is {patch_type}")
-    elif text := mutation[own].get("expression", "").strip():
-        yield from compiler.patch(patch_type, text).errors(f"{path}.{own}.expression")
+    expression = mutation[own]["expression"].otherwise("")
+    if not mutation[own].is_set:
+        yield from mutation[own].required(f"must be specified when patchType is {patch_type}")
+    elif text := expression.value.strip():
+        yield from compiler.patch(patch_type, text).errors(expression.path)
     else:
-        yield field_errors.required(f"{path}.{own}.expression")
-    for other in mutation.keys() - {"patchType", own}:
-        yield field_errors.invalid(f"{path}.{other}", f"{{{other}}}", f"must not be specified when patchType is {patch_type}")
+        yield from expression.required()
+    for other in mutation.value.keys() - {"patchType", own}:
+        yield from mutation[other].showing(f"{{{other}}}").invalid(f"must not be specified when patchType is {patch_type}")

@@ -3,9 +3,10 @@
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import PolicyBindingStrategy
 from kubette.kube_apiserver.kinds.shared.rules import Errors
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 
 class MutatingAdmissionPolicyBindingStrategy(PolicyBindingStrategy):
     def validate_spec(self, obj: Object) -> Errors:
-        return super().validate_spec(obj) + match_resources.only_mutable(obj["spec"].get("matchResources"), "spec.matchResources")
+        return super().validate_spec(obj) + match_resources.only_mutable(Field(obj)["spec"]["matchResources"])

@@ -4,11 +4,12 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, invalid
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.shared.rules import Errors, optional, required, struct, word
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 if TYPE_CHECKING:
@@ -67,19 +68,19 @@ class PolicyStrategy(Strategy):
         from kubette.api.cel.types import DYN
         from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
-        spec = obj["spec"]
-        has_params = "paramKind" in spec
-        compiler = Compiler(DYN if has_params else None, "variables" in spec or "mutations" in spec, minor=self.minor, stored=stored)
-        errors = _SPEC(spec, "spec") + self.validate_constraints(spec.get("matchConstraints"), "spec.matchConstraints")
-        errors += check_match_conditions(spec.get("matchConditions", ()), "spec.matchConditions", has_params, stored, self.minor)
-        for at, variable in enumerate(spec.get("variables", ())):
-            errors += _variable(variable, f"spec.variables[{at}]", compiler)
-        return [*errors, *self.validate_effects(obj, compiler)]
+        spec = Field(obj)["spec"]
+        has_params = spec["paramKind"].is_set
+        compiler = Compiler(DYN if has_params else None, spec["variables"].is_set or spec["mutations"].is_set, minor=self.minor, stored=stored)
+        errors = spec.check(_SPEC) + self.validate_constraints(spec["matchConstraints"])
+        errors += spec["matchConditions"].otherwise([]).check(check_match_conditions, has_params, stored, self.minor)
+        for variable in spec["variables"]:
+            errors += _variable(variable, compiler)
+        return [*errors, *self.validate_effects(Field(obj), compiler)]
 
-    def validate_constraints(self, constraints: Object | None, path: str) -> Errors:
+    def validate_constraints(self, constraints: Field) -> Errors:
         return []
 
-    def validate_effects(self, obj: Object, compiler: "Compiler") -> Iterator[FieldError]:
+    def validate_effects(self, policy: Field, compiler: "Compiler") -> Iterator[FieldError]:
         """What the policy does with a request that it matches."""
         raise NotImplementedError
 
@@ -89,15 +90,15 @@ class PolicyStrategy(Strategy):
         return [cells.name(obj), len(spec.get(self.counted, ())), kind, cells.age(obj, now)]
 
 
-def _variable(variable: Object, path: str, compiler: "Compiler") -> Iterator[FieldError]:
+def _variable(variable: Field, compiler: "Compiler") -> Iterator[FieldError]:
     from kubette.api.cel.syntax import RESERVED
 
-    name, text = variable.get("name", ""), variable.get("expression", "")
-    if not name.strip():
-        yield field_errors.required(f"{path}.name", "name is not specified")
-    elif name in RESERVED or not re.fullmatch("[_a-zA-Z][_a-zA-Z0-9]*", name):
-        yield invalid(f"{path}.name", name, "must be a valid CEL identifier")
-    if text.strip():
-        yield from compiler.define(name, text).errors(f"{path}.expression")
+    name, expression = variable["name"].otherwise(""), variable["expression"].otherwise("")
+    if not name.value.strip():
+        yield from name.required("name is not specified")
+    elif name.value in RESERVED or not re.fullmatch("[_a-zA-Z][_a-zA-Z0-9]*", name.value):
+        yield from name.invalid("must be a valid CEL identifier")
+    if expression.value.strip():
+        yield from compiler.define(name.value, expression.value).errors(expression.path)
     else:
-        yield field_errors.required(f"{path}.expression", "expression is not specified")
+        yield from expression.required("expression is not specified")

@@ -2,21 +2,23 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import names
 from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, Errors, optional, required, struct, text, word
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 
 def _name_or_selector(reference: Object, path: str) -> Errors:
-    given = {name: rule for name, rule in (("name", text(names.path_segment)), ("selector", label_selector)) if name in reference}
-    errors = [] if given else [field_errors.required(path, "one of name or selector must be specified")]
+    found = Field(reference, path)
+    given = {name: rule for name, rule in (("name", text(names.path_segment)), ("selector", label_selector)) if found[name].is_set}
+    errors = [] if given else found.required("one of name or selector must be specified")
     for name, rule in given.items():
-        errors += rule(reference[name], f"{path}.{name}")
+        errors += found[name].check(rule)
         if len(given) > 1:
-            errors.append(field_errors.forbidden(f"{path}.{name}", "name and selector are mutually exclusive"))
+            errors += found[name].forbidden("name and selector are mutually exclusive")
     return errors
 
 
@@ -37,7 +39,7 @@ class PolicyBindingStrategy(Strategy):
         match_resources.default(obj.setdefault("spec", {}).get("matchResources"))
 
     def validate_spec(self, obj: Object) -> Errors:
-        return _SPEC(obj["spec"], "spec")
+        return Field(obj)["spec"].check(_SPEC)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -3,12 +3,13 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery import field_errors, meta
-from kubette.apimachinery.field_errors import FieldError, Struct, invalid
+from kubette.apimachinery import meta
+from kubette.apimachinery.field_errors import FieldError, Struct
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, Errors, each, optional, required, struct, word
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 if TYPE_CHECKING:
@@ -26,53 +27,54 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
     printer_columns = cells.columns("Name", "Validations#", "ParamKind", "Age")
     counted = "validations"
 
-    def validate_effects(self, obj: Object, compiler: "Compiler") -> Iterator[FieldError]:
-        validations, annotations = obj["spec"].get("validations", ()), obj["spec"].get("auditAnnotations", ())
+    def validate_effects(self, policy: Field, compiler: "Compiler") -> Iterator[FieldError]:
+        validations, annotations = policy["spec"]["validations"], policy["spec"]["auditAnnotations"].otherwise([])
         if not validations and not annotations:
-            for path in ("spec.validations", "spec.auditAnnotations"):
-                yield field_errors.required(path, "validations or auditAnnotations must contain at least one item")
-        for at, validation in enumerate(validations):
-            yield from _validation(validation, f"spec.validations[{at}]", compiler)
-        if len(annotations) > _ANNOTATIONS_MAX:
-            shown = [Struct(Key=one.get("key", ""), ValueExpression=one.get("valueExpression", "")) for one in annotations]
-            yield invalid("spec.auditAnnotations", shown, f"must not have more than {_ANNOTATIONS_MAX} auditAnnotations")
+            for one in (validations, annotations):
+                yield from one.required("validations or auditAnnotations must contain at least one item")
+        for validation in validations:
+            yield from _validation(validation, compiler)
+        if len(annotations.value) > _ANNOTATIONS_MAX:
+            shown = [Struct(Key=one.get("key", ""), ValueExpression=one.get("valueExpression", "")) for one in annotations.value]
+            yield from annotations.showing(shown).invalid(f"must not have more than {_ANNOTATIONS_MAX} auditAnnotations")
         seen = set()
-        for at, annotation in enumerate(annotations):
-            key, path = annotation.get("key", ""), f"spec.auditAnnotations[{at}]"
-            yield from _annotation_key(meta.name(obj), key, f"{path}.key")
-            yield from _annotation_value(annotation.get("valueExpression", "").strip(), f"{path}.valueExpression", compiler)
-            if key in seen:
-                yield field_errors.duplicate(f"{path}.key", key)
-            seen.add(key)
+        for annotation in annotations:
+            key = annotation["key"].otherwise("")
+            yield from _annotation_key(meta.name(policy.value), key)
+            yield from _annotation_value(annotation["valueExpression"].otherwise(""), compiler)
+            if key.value in seen:
+                yield from key.duplicate()
+            seen.add(key.value)
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        return _STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(_STATUS)
 
 
-def _validation(validation: Object, path: str, compiler: "Compiler") -> Iterator[FieldError]:
-    text, computed, message = (validation.get(name, "") for name in ("expression", "messageExpression", "message"))
-    if text.strip():
-        yield from compiler.condition(text).errors(f"{path}.expression")
+def _validation(validation: Field, compiler: "Compiler") -> Iterator[FieldError]:
+    expression, computed, message = (validation[name].otherwise("") for name in ("expression", "messageExpression", "message"))
+    if expression.value.strip():
+        yield from compiler.condition(expression.value).errors(expression.path)
     else:
-        yield field_errors.required(f"{path}.expression", "expression is not specified")
-    if computed.isspace():
-        yield invalid(f"{path}.messageExpression", computed, "must be non-empty if specified")
+        yield from expression.required("expression is not specified")
+    if computed.value.isspace():
+        yield from computed.invalid("must be non-empty if specified")
     elif computed:
-        yield from compiler.message(computed).errors(f"{path}.messageExpression")
-    if message.isspace():
-        yield invalid(f"{path}.message", message, "must be non-empty if specified")
-    elif {"\n", "\r"} & set(message.strip()):
-        yield invalid(f"{path}.message", message, "must not contain line breaks")
-    yield from _REASON(validation, path)
+        yield from compiler.message(computed.value).errors(computed.path)
+    if message.value.isspace():
+        yield from message.invalid("must be non-empty if specified")
+    elif {"\n", "\r"} & set(message.value.strip()):
+        yield from message.invalid("must not contain line breaks")
+    yield from validation.check(_REASON)
 
 
-def _annotation_key(policy: str, key: str, path: str) -> Errors:
-    return QUALIFIED_NAME(f"{policy}/{key}", path) if policy else [invalid(path, key, "requires metadata.name be non-empty")]
+def _annotation_key(policy: str, key: Field) -> Errors:
+    return key.showing(f"{policy}/{key.value}").check(QUALIFIED_NAME) if policy else key.invalid("requires metadata.name be non-empty")
 
 
-def _annotation_value(text: str, path: str, compiler: "Compiler") -> Errors:
+def _annotation_value(expression: Field, compiler: "Compiler") -> Errors:
+    text = expression.value.strip()
     if not text:
-        return [field_errors.required(path, "valueExpression is not specified")]
+        return expression.required("valueExpression is not specified")
     if len(text.encode()) > _ANNOTATION_BYTES_MAX:
-        return [field_errors.required(path, f"must not exceed {_ANNOTATION_BYTES_MAX} bytes in length")]
-    return compiler.annotation(text).errors(path)
+        return expression.required(f"must not exceed {_ANNOTATION_BYTES_MAX} bytes in length")
+    return compiler.annotation(text).errors(expression.path)

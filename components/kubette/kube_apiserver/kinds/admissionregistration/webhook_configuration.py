@@ -2,11 +2,13 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery import names, object_meta
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import client_config
+from kubette.kube_apiserver.kinds.shared.rules import each
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -43,55 +45,41 @@ class WebhookConfigurationStrategy(Strategy):
         stored = {one["expression"] for hook in old.get("webhooks") or () for one in hook.get("matchConditions") or ()}
         errors: Errors = []
         seen: set[str] = set()
-        for index, hook in enumerate(obj.get("webhooks") or ()):
-            path, name = child("webhooks", index), hook.get("name") or ""
-            errors += _webhook(hook, path, stored, self.minor)
-            if name and name in seen:
-                errors.append(field_errors.duplicate(child(path, "name"), name))
-            seen.add(name)
+        for hook in Field(obj)["webhooks"]:
+            name = hook["name"]
+            errors += _webhook(hook, stored, self.minor)
+            if name and name.value in seen:
+                errors += name.duplicate()
+            seen.add(name.value)
         return errors
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), len(obj.get("webhooks") or ()), cells.age(obj, now)]
 
 
-def _webhook(hook: Object, path: str, stored: set[str], minor: int) -> Errors:
-    def one_of(name: str, *supported: str) -> Errors:
-        return [field_errors.not_supported(child(path, name), hook[name], supported)] if hook.get(name) not in (None, *supported) else []
-
-    errors = _name(hook.get("name") or "", child(path, "name"))
-    for index, rule in enumerate(hook.get("rules") or ()):
-        errors += rules.validate(rule, child(child(path, "rules"), index))
-    errors += one_of("failurePolicy", "Fail", "Ignore") + one_of("matchPolicy", "Equivalent", "Exact") + one_of("sideEffects", *_SIDE_EFFECTS)
-    if hook.get("sideEffects") is None:
-        errors.append(field_errors.required(child(path, "sideEffects"), f"must specify one of {', '.join(_SIDE_EFFECTS)}"))
-    if not 1 <= (seconds := hook["timeoutSeconds"]) <= 30:
-        errors.append(field_errors.invalid(child(path, "timeoutSeconds"), seconds, "the timeout value must be between 1 and 30 seconds"))
+def _webhook(hook: Field, stored: set[str], minor: int) -> Errors:
+    errors = _name(hook["name"]) + hook["rules"].check(each(rules.validate))
+    errors += hook["failurePolicy"].if_set_one_of("Fail", "Ignore") + hook["matchPolicy"].if_set_one_of("Equivalent", "Exact")
+    effects = hook["sideEffects"]
+    errors += effects.one_of(*_SIDE_EFFECTS) if effects.is_set else effects.required(f"must specify one of {', '.join(_SIDE_EFFECTS)}")
+    if not 1 <= hook["timeoutSeconds"].value <= 30:
+        errors += hook["timeoutSeconds"].invalid("the timeout value must be between 1 and 30 seconds")
     for name in _SELECTORS:
-        errors += object_meta.label_selector(hook[name], child(path, name))
-    errors += one_of("reinvocationPolicy", "IfNeeded", "Never") + client_config.validate(hook["clientConfig"], child(path, "clientConfig"))
-    if hook.get("matchConditions"):
+        errors += hook[name].check(object_meta.label_selector)
+    errors += hook["reinvocationPolicy"].if_set_one_of("IfNeeded", "Never") + hook["clientConfig"].check(client_config.validate)
+    if hook["matchConditions"]:
         from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
-        errors += check_match_conditions(hook["matchConditions"], child(path, "matchConditions"), stored=stored, minor=minor)
-    return errors + _review_versions(hook.get("admissionReviewVersions") or [], child(path, "admissionReviewVersions"))
+        errors += hook["matchConditions"].check(check_match_conditions, stored=stored, minor=minor)
+    versions = hook["admissionReviewVersions"]
+    if not versions:
+        return errors + versions.required(f"must specify one of {', '.join(client_config.REVIEW_VERSIONS)}")
+    return errors + client_config.review_versions(versions)
 
 
-def _name(name: str, path: str) -> Errors:
+def _name(name: Field) -> Errors:
     if not name:
-        return [field_errors.required(path)]
-    if texts := names.dns1123_subdomain(name):
-        return [field_errors.invalid(path, name, ",".join(texts))]
-    return [] if name.count(".") >= 2 else [field_errors.invalid(path, name, "should be a domain with at least three segments separated by dots")]
-
-
-def _review_versions(given: list[str], path: str) -> Errors:
-    if not given:
-        return [field_errors.required(path, f"must specify one of {', '.join(client_config.REVIEW_VERSIONS)}")]
-    errors: Errors = []
-    for index, one in enumerate(given):
-        texts = ["duplicate version"] if one in given[:index] else names.dns1035_label(one)
-        errors += [field_errors.invalid(child(path, index), one, text) for text in texts]
-    if set(given).isdisjoint(client_config.REVIEW_VERSIONS):
-        errors.append(field_errors.invalid(path, given, f"must include at least one of {', '.join(client_config.REVIEW_VERSIONS)}"))
-    return errors
+        return name.required()
+    if texts := names.dns1123_subdomain(name.value):
+        return name.invalid(",".join(texts))
+    return [] if name.value.count(".") >= 2 else name.invalid("should be a domain with at least three segments separated by dots")

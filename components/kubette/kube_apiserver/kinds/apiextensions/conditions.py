@@ -8,6 +8,7 @@ from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords, structure
 from kubette.kube_apiserver.kinds.apiextensions import authorities
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 
@@ -109,10 +110,11 @@ def _non_structural(crd: Object) -> Condition:
     """Such a definition cannot be created any more; the etcd of a cluster from the days of v1beta1 may hold one."""
 
     def violations() -> Iterator[field_errors.FieldError]:
-        yield field_errors.invalid("spec.preserveUnknownFields", True, "must be false")
-        for index, version in enumerate(crd["spec"]["versions"]):
-            if (schema := keywords.of_version(version)) is not None:
-                yield from structure.violations(schema, f"spec.versions[{index}].schema.openAPIV3Schema")
+        spec = Field(crd)["spec"]
+        yield from spec["preserveUnknownFields"].showing(True).invalid("must be false")
+        for version in spec["versions"]:
+            if (schema := version["schema"]["openAPIV3Schema"]).is_set:
+                yield from schema.check(structure.violations)
 
     return Condition("NonStructuralSchema", True, "Violations", keywords.listed(violations()))
 

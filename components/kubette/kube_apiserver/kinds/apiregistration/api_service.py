@@ -58,7 +58,7 @@ class APIServiceStrategy(Strategy):
         return errors + (is_unverified.invalid("may not be true if caBundle is present") if is_unverified and authorities else [])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return _STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(_STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         service = cells.spec(obj).get("service")

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 
 class ControllerRevisionStrategy(Strategy):
@@ -14,13 +14,13 @@ class ControllerRevisionStrategy(Strategy):
     printer_columns = cells.columns("Name", "Controller", "Revision", "Age")
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
-        errors = not_negative(obj.get("revision") or 0, "revision")
+        errors = Field(obj)["revision"].not_negative()
         if obj.get("data") is None:
-            errors.append(field_errors.required("data", "data is mandatory"))
+            errors += Field(obj)["data"].required("data is mandatory")
         return errors
 
     def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
-        return not_negative(obj.get("revision"), "revision") + immutable(obj.get("data"), old.get("data"), "data")
+        return Field(obj)["revision"].not_negative() + Field(obj)["data"].same_as(Field(old)["data"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         owner = meta.controller_of(obj)

@@ -101,12 +101,12 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]
-        return [] if go_structs.same(fixed[0], fixed[1], "apps.StatefulSetSpec") else [field_errors.forbidden("spec", _IMMUTABLE_TEXT)]
+        return [] if go_structs.same(fixed[0], fixed[1], "apps.StatefulSetSpec") else Field(obj)["spec"].forbidden(_IMMUTABLE_TEXT)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         texts = super().warnings(obj, old)
-        if obj["spec"].get("revisionHistoryLimit", 0) < 0:
-            texts.append("spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended")
+        if (limit := Field(obj)["spec"]["revisionHistoryLimit"].otherwise(0)).value < 0:
+            texts += limit.warning("a negative value retains all historical revisions; a value >= 0 is recommended")
         return texts
 
     def cells(self, obj: Object, now: float) -> list[Any]:

@@ -80,7 +80,7 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return counts("currentReplicas", "desiredReplicas")(obj.get("status"), "status")
+        return Field(obj)["status"].check(counts("currentReplicas", "desiredReplicas"))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

@@ -49,9 +49,7 @@ class CronJobStrategy(Strategy):
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        template = (((obj.get("spec") or {}).get("jobTemplate") or {}).get("spec") or {}).get("template") or {}
-        annotations = (template.get("metadata") or {}).get("annotations")
-        return pod_warnings.template_warnings(template.get("spec") or {}, "spec.jobTemplate.spec.template.spec", annotations)
+        return pod_warnings.of_template(Field(obj)["spec"]["jobTemplate"]["spec"]["template"])
 
     def validate(self, obj: Object) -> Errors:
         is_too_long = len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH

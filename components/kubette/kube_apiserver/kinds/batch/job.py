@@ -89,12 +89,11 @@ class JobStrategy(Strategy):
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        template = (obj.get("spec") or {}).get("template") or {}
-        texts = pod_warnings.template_warnings(template.get("spec") or {}, "spec.template.spec")
+        texts = pod_warnings.of_spec(Field(obj)["spec"]["template"]["spec"])
         problems = names.dns1123_label(meta.name(obj)) if old is None else []
         if problems:
             advice = "this is used in the Pod's hostname, which can result in surprising behavior; a DNS label is recommended"
-            texts.append(f"metadata.name: {advice}: {problems}")
+            texts += Field(obj)["metadata"]["name"].warning(f"{advice}: {problems}")
         return texts
 
     def validate(self, obj: Object) -> Errors:

@@ -11,6 +11,7 @@ from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
 from kubette.kube_apiserver.kinds.batch import indexes
 from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Errors = Iterator[FieldError]
@@ -24,7 +25,7 @@ class _Change:
     spec: Object
     new: Object
     old: Object
-    path: str = "status"
+    path: str
 
     def has(self, condition: str) -> bool:
         return _is_true(self.new, condition)
@@ -52,7 +53,8 @@ def _is_true(status: Object, condition: str) -> bool:
 
 
 def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
-    change = _Change(old.get("spec") or {}, job.get("status") or {}, old.get("status") or {})
+    status = Field(job)["status"]
+    change = _Change(old.get("spec") or {}, status.value or {}, old.get("status") or {}, status.path)
     errors = rules.counts("active", "succeeded", "failed", "ready", "terminating")(change.new, change.path)
     errors += rules.struct(uncountedTerminatedPods=_uncounted)(change.new, change.path)
     if minor >= STRICT_SINCE_MINOR:

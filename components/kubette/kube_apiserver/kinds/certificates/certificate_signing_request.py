@@ -88,14 +88,14 @@ class CertificateSigningRequestStrategy(Strategy):
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> Errors:
         errors = super().validate_update(obj, old, subresource)
-        status, before = cells.status(obj), cells.status(old)
-        errors += _conditions(status.get("conditions") or [], child("status", "conditions"))
-        certificate, where = status.get("certificate", ""), child("status", "certificate")
-        if certificate != before.get("certificate", ""):
-            errors += [field_errors.invalid(where, "<certificate data>", text) for text in _certificate_problems(certificate)]
-        errors += _decisions_stay(status.get("conditions") or [], before.get("conditions") or [], child("status", "conditions"))
-        if before.get("certificate") and certificate != before["certificate"]:
-            errors.append(field_errors.forbidden(where, "updates may not modify existing certificate content"))
+        status, before = Field(obj)["status"], cells.status(old)
+        conditions, certificate = status["conditions"].otherwise([]), status["certificate"].otherwise("")
+        errors += conditions.check(_conditions)
+        if certificate.value != before.get("certificate", ""):
+            errors += certificate.showing("<certificate data>").text(lambda _: _certificate_problems(certificate.value))
+        errors += _decisions_stay(conditions.value, before.get("conditions") or [], conditions.path)
+        if before.get("certificate") and certificate.value != before["certificate"]:
+            errors += certificate.forbidden("updates may not modify existing certificate content")
         return errors
 
     def validate_spec(self, obj: Object) -> Errors:

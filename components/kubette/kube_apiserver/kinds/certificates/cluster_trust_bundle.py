@@ -12,7 +12,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     optional,
     struct,
 )
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 _BYTES_MAX = 1024 * 1024
 
@@ -27,10 +28,10 @@ class ClusterTrustBundleStrategy(Strategy):
         return object_meta.validate(obj, False, lambda name: _name_problems(name, _signer(obj))) + object_meta.unqualified_finalizers(obj)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return struct(signerName=optional(signer_name), trustBundle=_bundle)(obj.get("spec"), "spec")
+        return Field(obj)["spec"].check(struct(signerName=optional(signer_name), trustBundle=_bundle))
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(_signer(obj), _signer(old), "spec.signerName")
+        return Field(obj)["spec"]["signerName"].otherwise("").same_as(Field(old)["spec"]["signerName"].otherwise(""))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), _signer(obj) or "<none>"]

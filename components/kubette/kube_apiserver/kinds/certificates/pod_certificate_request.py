@@ -22,7 +22,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
     word,
 )
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 _HOUR_S, _DAY_S = 3600, 86400
 _REFRESH_MARGIN_S = 600
@@ -55,23 +56,25 @@ class PodCertificateRequestStrategy(Strategy):
         domain = obj["spec"].get("signerName", "").partition("/")[0]
         longest = _DAY_S if f".{domain}".endswith(".kubernetes.io") else 91 * _DAY_S
         life = holds(lambda seconds: _HOUR_S <= seconds <= longest, f"must be in the range [{_HOUR_S}, {longest}]")
-        return super().validate(obj) + all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=required(_request)))(obj["spec"], "spec")
+        return super().validate(obj) + Field(obj)["spec"].check(
+            all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=required(_request)))
+        )
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj["spec"], old["spec"], "spec")
+        return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status = cells.status(obj)
-        if (errors := _OUTCOME(status, "status")) or status == cells.status(old):
+        status = Field(obj)["status"].otherwise({})
+        if (errors := status.check(_OUTCOME)) or status.value == cells.status(old):
             return errors
         if _state(old) != "Pending":
-            return _refused("status", "immutable after PodCertificateRequest is issued, denied, or failed")
+            return _refused(status.path, "immutable after PodCertificateRequest is issued, denied, or failed")
         if _state(obj) == "Pending":
-            return _refused("status", 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"')
+            return _refused(status.path, 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"')
         if _state(obj) == "Issued":
             return _issued(obj["spec"], status)
         why = "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
-        return _refused("status", why) if status.keys() != {"conditions"} else []
+        return _refused(status.path, why) if status.value.keys() != {"conditions"} else []
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [
@@ -107,27 +110,27 @@ def _request(encoded: str, path: str) -> Errors:
     return [] if request.is_signature_valid else _refused(path, "invalid signature")
 
 
-def _issued(spec: Object, status: Object) -> Errors:
+def _issued(spec: Object, status: Field) -> Errors:
     """The certificate is for the key that asked, and the status tells its times."""
     from cryptography import exceptions, x509
 
-    chain, path = status.get("certificateChain", ""), "status.certificateChain"
+    chain = status["certificateChain"].otherwise("")
     try:
-        leaf = x509.load_pem_x509_certificates(chain.encode())[0]
+        leaf = x509.load_pem_x509_certificates(chain.value.encode())[0]
         key = leaf.public_key()
     except (ValueError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
         why = (
             "leaf certificate does not parse as valid X.509"
-            if PEM.search(chain.encode())
+            if PEM.search(chain.value.encode())
             else "issued certificate chain must contain at least one certificate"
         )
-        return [field_errors.invalid(path, chain, why)]
+        return chain.invalid(why)
     if key != x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key():
-        return [field_errors.invalid(path, chain, "leaf certificate was not issued to the requested public key")]
+        return chain.invalid("leaf certificate was not issued to the requested public key")
     begin, end, longest = leaf.not_valid_before_utc.timestamp(), leaf.not_valid_after_utc.timestamp(), spec["maxExpirationSeconds"]
     if not _HOUR_S <= end - begin <= longest:
         bound = ">= 1 hour" if end - begin < _HOUR_S else f"<= spec.maxExpirationSeconds ({longest})"
-        return [field_errors.invalid(path, int(end - begin) * 10**9, f"leaf certificate lifetime must be {bound}")]
+        return chain.showing(int(end - begin) * 10**9).invalid(f"leaf certificate lifetime must be {bound}")
     at = timestamps.parse_time
     times = struct(
         notBefore=required(holds(lambda time: at(time) == begin, "must be set to the NotBefore time encoded in the leaf certificate")),
@@ -137,4 +140,4 @@ def _issued(spec: Object, status: Object) -> Errors:
             holds(lambda time: at(time) <= end - _REFRESH_MARGIN_S, "must be at least 10 minutes before status.notAfter"),
         ),
     )
-    return times(status, "status")
+    return status.check(times)

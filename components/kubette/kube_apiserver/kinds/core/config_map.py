@@ -2,9 +2,10 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, key
+from kubette.apimachinery import names
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -16,11 +17,9 @@ DATA_BYTES_MAX = 1024 * 1024
 def immutable_data(obj: Object, old: Object, fields: tuple[str, ...]) -> Errors:
     if not old.get("immutable"):
         return []
-    errors: Errors = []
-    text = "field is immutable when `immutable` is set"
-    if not obj.get("immutable"):
-        errors.append(field_errors.forbidden("immutable", text))
-    return errors + [field_errors.forbidden(name, text) for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
+    changed = [] if obj.get("immutable") else ["immutable"]
+    changed += [name for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
+    return [error for name in changed for error in Field(obj)[name].forbidden("field is immutable when `immutable` is set")]
 
 
 class ConfigMapStrategy(Strategy):
@@ -28,18 +27,19 @@ class ConfigMapStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         errors: Errors = []
-        data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
+        data, binary = Field(obj)["data"].otherwise({}), Field(obj)["binaryData"].otherwise({})
         size = 0
-        for name, value in data.items():
-            errors += [field_errors.invalid(key("data", name), name, text) for text in names.config_key(name)]
-            if name in binary:
-                errors.append(field_errors.invalid(key("data", name), name, "duplicate of key present in binaryData"))
+        for name, value in data.value.items():
+            key = data.entry(name).showing(name)
+            errors += key.text(names.config_key)
+            if name in binary.value:
+                errors += key.invalid("duplicate of key present in binaryData")
             size += len(value.encode())
-        for name, value in binary.items():
-            errors += [field_errors.invalid(key("binaryData", name), name, text) for text in names.config_key(name)]
+        for name, value in binary.value.items():
+            errors += binary.entry(name).showing(name).text(names.config_key)
             size += len(value) * 3 // 4
         if size > DATA_BYTES_MAX:
-            errors.append(field_errors.too_long("", DATA_BYTES_MAX))
+            errors += Field(obj).too_long(DATA_BYTES_MAX)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:

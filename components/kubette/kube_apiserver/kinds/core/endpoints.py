@@ -7,6 +7,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -23,25 +24,19 @@ class EndpointsStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         errors: Errors = []
-        for index, subset in enumerate(obj.get("subsets") or []):
-            where = child("subsets", index)
-            if not subset.get("addresses") and not subset.get("notReadyAddresses"):
-                errors.append(field_errors.required(where, "must specify `addresses` or `notReadyAddresses`"))
-            for name in ("addresses", "notReadyAddresses"):
-                for number, address in enumerate(subset.get(name) or []):
-                    errors += _endpoint_address(address, child(child(where, name), number))
-            ports = subset.get("ports") or []
-            for number, port in enumerate(ports):
-                at = child(child(where, "ports"), number)
-                if len(ports) > 1 and not port.get("name"):
-                    errors.append(field_errors.required(child(at, "name")))
-                elif port.get("name"):
-                    errors += [field_errors.invalid(child(at, "name"), port["name"], text) for text in names.dns1123_label(port["name"])]
-                errors += [field_errors.invalid(child(at, "port"), port.get("port", 0), text) for text in names.port_number(port.get("port") or 0)]
-                errors += field_checks.one_of(port.get("protocol"), child(at, "protocol"), ("SCTP", "TCP", "UDP"))
-                protocol = port.get("appProtocol")
-                if protocol is not None:
-                    errors += [field_errors.invalid(child(at, "appProtocol"), protocol, text) for text in names.qualified_name(protocol)]
+        for subset in Field(obj)["subsets"]:
+            if not subset["addresses"] and not subset["notReadyAddresses"]:
+                errors += subset.required("must specify `addresses` or `notReadyAddresses`")
+            for address in (*subset["addresses"], *subset["notReadyAddresses"]):
+                errors += address.check(_endpoint_address)
+            for port in subset["ports"]:
+                if port["name"]:
+                    errors += port["name"].text(names.dns1123_label)
+                elif len(subset["ports"].value) > 1:
+                    errors += port["name"].required()
+                errors += port["port"].check(field_checks.port_or_name) + port["protocol"].check(field_checks.one_of, field_checks.PROTOCOLS)
+                if port["appProtocol"].is_set:
+                    errors += port["appProtocol"].text(names.qualified_name)
         return errors
 
     def cells(self, obj: Object, now: float) -> list[Any]:

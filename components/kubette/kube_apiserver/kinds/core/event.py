@@ -2,9 +2,10 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -47,8 +48,8 @@ class EventStrategy(Strategy):
         else:
             is_right = is_new or namespace == involved
         if not is_right:
-            errors.append(field_errors.invalid("involvedObject.namespace", involved, "does not match event.namespace"))
-        return errors + (_reported(obj, self.reporter) if is_new else [])
+            errors += Field(obj)["involvedObject"]["namespace"].otherwise("").invalid("does not match event.namespace")
+        return errors + (_reported(Field(obj), self.reporter) if is_new else [])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         first = cells.since(obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now)
@@ -81,15 +82,14 @@ class EventStrategy(Strategy):
         ]
 
 
-def _reported(obj: Object, reporter: str) -> Errors:
+def _reported(event: Field, reporter: str) -> Errors:
     """By whom, what and why."""
-    controller = obj.get("reportingComponent") or ""
-    errors = [] if controller else [field_errors.required(reporter)]
-    errors += [field_errors.invalid(reporter, controller, text) for text in names.qualified_name(controller)]
+    controller = event["reportingComponent"].named_as(event[reporter])
+    errors = ([] if controller else controller.required()) + controller.text(names.qualified_name)
     for name, longest in _LENGTH_MAX.items():
-        value = obj.get(name) or ""
-        if not value and name != "message":
-            errors.append(field_errors.required(name))
-        if len(value.encode()) > longest:
-            errors.append(field_errors.invalid(name, "", f"can have at most {longest} characters"))
+        text = event[name].otherwise("")
+        if not text and name != "message":
+            errors += text.required()
+        if len(text.value.encode()) > longest:
+            errors += text.showing("").invalid(f"can have at most {longest} characters")
     return errors

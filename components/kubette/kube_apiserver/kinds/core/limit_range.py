@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, meta, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
 from kubette.apimachinery.quantity import Quantity
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
@@ -46,13 +47,13 @@ class LimitRangeStrategy(Strategy):
     def validate_spec(self, obj: Object) -> Errors:
         errors: Errors = []
         seen: set[str] = set()
-        for index, item in enumerate((obj.get("spec") or {}).get("limits") or []):
-            where, kind = child("spec.limits", index), item.get("type") or ""
-            errors += [field_errors.invalid(child(where, "type"), kind, text) for text in _type_problems(kind)]
-            if kind in seen:
-                errors.append(field_errors.duplicate(child(where, "type"), kind))
-            seen.add(kind)
-            errors += _limit(item, kind, where)
+        for item in Field(obj)["spec"]["limits"]:
+            kind = item["type"].otherwise("")
+            errors += kind.text(_type_problems)
+            if kind.value in seen:
+                errors += kind.duplicate()
+            seen.add(kind.value)
+            errors += _limit(item.value, kind.value, item.path)
         return errors
 
 

@@ -73,9 +73,8 @@ class NodeStrategy(Strategy):
         obj["status"] = {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}, "nodeInfo": dict.fromkeys(_NODE_INFO, "")} | status
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if not (obj.get("spec") or {}).get("externalID"):
-            return []
-        return ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]
+        external = Field(obj)["spec"]["externalID"]
+        return external.warning("this field is deprecated, and is unused by Kubernetes") if external else []
 
     def validate_spec(self, obj: Object) -> Errors:
         node, seen = Field(obj), set()

@@ -83,11 +83,10 @@ class PersistentVolumeStrategy(Strategy):
         return errors + (spec["nodeAffinity"].same_as(before["nodeAffinity"]) if before["nodeAffinity"].is_set else [])
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if obj["spec"].get("persistentVolumeReclaimPolicy") != "Recycle":
+        policy = Field(obj)["spec"]["persistentVolumeReclaimPolicy"]
+        if policy.value != "Recycle":
             return []
-        return [
-            "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning."
-        ]
+        return policy.warning("The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning.")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -8,7 +8,7 @@ from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
 
@@ -39,7 +39,8 @@ def claim_spec(spec: Object, path: str) -> Errors:
     """What is wrong with the spec of a claim or of a template."""
     errors = access_modes(spec.get("accessModes"), child(path, "accessModes"))
     errors += object_meta.label_selector(spec.get("selector"), child(path, "selector"))
-    storage, where = ((spec.get("resources") or {}).get("requests") or {}).get("storage"), child(path, "resources[storage]")
+    # Upstream leaves `requests` out of the path.
+    storage, where = ((spec.get("resources") or {}).get("requests") or {}).get("storage"), field_errors.key(child(path, "resources"), "storage")
     if storage is None:
         errors.append(field_errors.required(where))
     elif quantity.parse(storage).nanos <= 0:
@@ -148,7 +149,7 @@ class PersistentVolumeClaimStrategy(Strategy):
             _normalize_sources(obj.setdefault("spec", {}))
 
     def validate_spec(self, obj: Object) -> Errors:
-        return claim_spec(obj.get("spec") or {}, "spec")
+        return Field(obj)["spec"].check_struct(claim_spec)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         new, former = copy(obj.get("spec") or {}), copy(old.get("spec") or {})
@@ -162,19 +163,17 @@ class PersistentVolumeClaimStrategy(Strategy):
             restore(new, former, "volumeName")
         if former.get("storageClassName") is None:
             restore(new, former, "storageClassName")
-        errors = (
-            []
-            if new == former
-            else [field_errors.forbidden("spec", _CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))]
-        )
+        wanted = Field(obj)["spec"]
+        errors = [] if new == former else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
         before, after = _requested(old), _requested(obj)
         if after < before and after <= quantity.parse(_capacity(old)):
             # A growth that failed may be taken back, as far as the volume has not grown.
-            errors += Field(obj)["spec"]["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
-        return errors + immutable((obj.get("spec") or {}).get("volumeMode"), (old.get("spec") or {}).get("volumeMode"), "volumeMode")
+            errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
+        # Upstream names the mode without its spec.
+        return errors + wanted["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(Field(old)["spec"]["volumeMode"])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return _STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(_STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)

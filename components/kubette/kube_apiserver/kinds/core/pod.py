@@ -4,7 +4,7 @@ from typing import Any
 
 from kubette.api import qos
 from kubette.api.pod_containers import without_ephemeral
-from kubette.apimachinery import field_errors, go_structs, meta, names
+from kubette.apimachinery import go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
@@ -106,12 +106,13 @@ class PodStrategy(Strategy):
             obj.setdefault("status", {}).setdefault("qosClass", quality)
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
-        spec = obj.get("spec") or {}
-        errors = pod_validation.pod_spec(spec, "spec")
-        if not spec.get("serviceAccountName"):
-            errors += _tokens_without_account(Field(obj)["spec"]["volumes"])
-        errors += app_armor.validate(meta.annotations(obj), spec, "metadata.annotations", "spec")
-        return errors + container_validation.untrimmed_images(spec, "spec")
+        pod = Field(obj)
+        spec, annotations = pod["spec"].otherwise({}), pod["metadata"]["annotations"]
+        errors = spec.check(pod_validation.pod_spec)
+        if not spec.value.get("serviceAccountName"):
+            errors += _tokens_without_account(spec["volumes"])
+        errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
+        return errors + spec.check(container_validation.untrimmed_images)
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         if subresource in ("ephemeralcontainers", "resize", "binding"):
@@ -149,17 +150,18 @@ class PodStrategy(Strategy):
             restore(allowed, old_spec, "nodeSelector")
             restore(allowed, old_spec, "affinity")
         if not go_structs.same(allowed, old_spec, "core.PodSpec"):
-            errors.append(field_errors.forbidden("spec", _UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec")))
+            errors += spec.forbidden(_UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec"))
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return pod_status.validate(obj, old)
+        return Field(obj)["status"].check_struct(pod_status.validate, old)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None:
             return []  # nothing of it could be mended now
-        texts = app_armor.warnings(meta.annotations(obj))
-        return texts + pod_warnings.template_warnings(obj.get("spec") or {}, "spec", meta.annotations(obj))
+        pod = Field(obj)
+        annotations = pod["metadata"]["annotations"]
+        return app_armor.warnings(annotations) + pod_warnings.of_spec(pod["spec"], annotations.value)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         fields = super().selectable_fields(obj)

@@ -25,8 +25,8 @@ def default(status: Object) -> None:
         status["podIP"] = first
 
 
-def validate(pod: Object, old: Object, path: str = "status") -> Errors:
-    spec, status, before = old.get("spec") or {}, pod.get("status") or {}, old.get("status") or {}
+def validate(status: Object, path: str, old: Object) -> Errors:
+    spec, before = old.get("spec") or {}, old.get("status") or {}
     errors = rules.struct(conditions=rules.each(_condition))(status, path)
     if status.get("nominatedNodeName") != before.get("nominatedNodeName"):
         errors += rules.struct(nominatedNodeName=rules.optional(rules.SUBDOMAIN))(status, path)

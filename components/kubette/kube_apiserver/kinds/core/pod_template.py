@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 
@@ -32,11 +32,10 @@ class PodTemplateStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        template = obj.get("template") or {}
-        return pod_warnings.template_warnings(template.get("spec") or {}, "template.spec", meta.annotations(template))
+        return pod_warnings.of_template(Field(obj)["template"])
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
-        return pod_validation.pod_template(obj.get("template") or {}, "template")
+        return Field(obj)["template"].check_struct(pod_validation.pod_template)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         template = obj.get("template") or {}

@@ -66,7 +66,7 @@ class ResourceQuotaStrategy(Strategy):
         return spec["scopes"].same_as(before["scopes"])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return rules.struct(hard=_amounts, used=_amounts)(obj.get("status"), "status")
+        return Field(obj)["status"].check(rules.struct(hard=_amounts, used=_amounts))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)

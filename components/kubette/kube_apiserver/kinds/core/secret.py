@@ -4,12 +4,12 @@ import base64
 import json
 from typing import Any
 
-from kubette.apimachinery import field_errors, go_values, meta, names
-from kubette.apimachinery.field_errors import FieldError, key
+from kubette.apimachinery import go_values, meta, names
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, immutable_data
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -57,26 +57,27 @@ class SecretStrategy(Strategy):
                 data[name] = base64.b64encode(value.encode()).decode()
 
     def validate_spec(self, obj: Object) -> Errors:
-        data, kind = obj.get("data") or {}, obj.get("type")
+        data, kind = Field(obj)["data"].otherwise({}), obj.get("type")
         errors: Errors = []
         size = 0
-        for name, value in data.items():
-            errors += [field_errors.invalid(key("data", name), name, text) for text in names.config_key(name)]
+        for name, value in data.value.items():
+            errors += data.entry(name).showing(name).text(names.config_key)
             size += len(value) * 3 // 4
         if size > DATA_BYTES_MAX:
-            errors.append(field_errors.too_long("data", DATA_BYTES_MAX))
-        errors += [field_errors.required(key("data", name)) for name in _SECRET_KEYS.get(str(kind), ()) if name not in data]
-        if kind in _JSON_SECRETS and (name := _SECRET_KEYS[kind][0]) in data:
-            problem = _json_problem(base64.b64decode(data[name]))
-            errors += [field_errors.invalid(key("data", name), "<secret contents redacted>", problem)] if problem else []
+            errors += data.too_long(DATA_BYTES_MAX)
+        needed = [data.entry(name) for name in _SECRET_KEYS.get(str(kind), ())]
+        errors += [error for entry in needed if not entry.is_set for error in entry.required()]
+        if kind in _JSON_SECRETS and needed[0].is_set and (problem := _json_problem(base64.b64decode(needed[0].value))):
+            errors += needed[0].showing("<secret contents redacted>").invalid(problem)
         if kind == _SERVICE_ACCOUNT_TOKEN and not meta.annotations(obj).get(_SERVICE_ACCOUNT_NAME):
             errors += Field(obj)["metadata"]["annotations"].entry(_SERVICE_ACCOUNT_NAME).required()
-        if kind == "kubernetes.io/basic-auth" and not ("username" in data or "password" in data):
-            errors += [field_errors.required("data[username]"), field_errors.required("data[password]")]
+        if kind == "kubernetes.io/basic-auth" and not ("username" in data.value or "password" in data.value):
+            errors += data.entry("username").required() + data.entry("password").required()
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj.get("type"), old.get("type"), "type") + immutable_data(obj, old, ("data",))
+        """The type stays in any case, the data once the secret is `immutable`."""
+        return Field(obj)["type"].same_as(Field(old)["type"]) + immutable_data(obj, old, ("data",))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), obj.get("type") or "", len(obj.get("data") or {}), cells.age(obj, now)]

@@ -85,7 +85,7 @@ class ServiceStrategy(Strategy):
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
         rule = load_balancer.OF_SERVICE if obj["spec"].get("type") == "LoadBalancer" else load_balancer.OF_OTHER_SERVICE
-        return rule(obj.get("status"), "status")
+        return Field(obj)["status"].check(rule)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -9,7 +9,9 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.endpoints import endpoint_ip
 from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.rules import at_most
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 _ENDPOINTS_MAX = 1000
@@ -35,35 +37,29 @@ class EndpointSliceStrategy(Strategy):
         meta.metadata(obj)["generation"] = meta.generation(old) + (not same)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
+        # Upstream names a spec, which the kind has not.
+        return Field(obj)["spec"]["addressType"].warning("FQDN endpoints are deprecated") if obj.get("addressType") == "FQDN" else []
 
     def validate_spec(self, obj: Object) -> Errors:
-        errors: Errors = []
-        family = obj.get("addressType")
-        errors += field_checks.one_of(family, "addressType", ("FQDN", "IPv4", "IPv6"))
-        endpoints, ports = obj.get("endpoints") or [], obj.get("ports") or []
-        if len(endpoints) > _ENDPOINTS_MAX:
-            errors.append(field_errors.too_many("endpoints", len(endpoints), _ENDPOINTS_MAX))
-        for index, endpoint in enumerate(endpoints):
-            errors += _endpoint(endpoint, family, child("endpoints", index))
+        family, endpoints = Field(obj)["addressType"], Field(obj)["endpoints"]
+        errors = family.check(field_checks.one_of, ("FQDN", "IPv4", "IPv6")) + endpoints.check(at_most(_ENDPOINTS_MAX))
+        for endpoint in endpoints:
+            errors += _endpoint(endpoint.value, family.value, endpoint.path)
         seen: set[Any] = set()
-        for index, port in enumerate(ports):
-            where = child("ports", index)
-            name = port.get("name") or ""
+        for port in Field(obj)["ports"]:
+            name = port["name"].otherwise("")
             if name:
-                errors += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
-            if name in seen:
-                errors.append(field_errors.duplicate(child(where, "name"), name))
-            seen.add(name)
-            if port.get("protocol") not in field_checks.PROTOCOLS:
-                errors.append(field_errors.not_supported(child(where, "protocol"), port.get("protocol"), field_checks.PROTOCOLS))
-            if port.get("appProtocol") is not None:
-                texts = names.qualified_name(port["appProtocol"])
-                errors += [field_errors.invalid(child(where, "appProtocol"), port["appProtocol"], text) for text in texts]
+                errors += name.text(names.dns1123_label)
+            if name.value in seen:
+                errors += name.duplicate()
+            seen.add(name.value)
+            errors += port["protocol"].one_of(*field_checks.PROTOCOLS)
+            if port["appProtocol"].is_set:
+                errors += port["appProtocol"].text(names.qualified_name)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj.get("addressType"), old.get("addressType"), "addressType")
+        return Field(obj)["addressType"].same_as(Field(old)["addressType"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         ports = [

@@ -1,9 +1,12 @@
 """Pure: events that come by events.k8s.io. They are stored as those of the core group, but more is asked of them."""
 
-from kubette.apimachinery import field_errors, names, object_meta
+from typing import Any
+
+from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds.core import event
-from kubette.kube_apiserver.kinds.strategy import Object, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
 # What nobody may change of an event that came by events.k8s.io, beside `related` and who reports.
@@ -31,31 +34,30 @@ class EventStrategy(event.EventStrategy):
         return object_meta.validate(obj, self.kind.namespaced, names.dns1123_subdomain) + object_meta.unqualified_finalizers(obj)
 
     def validate(self, obj: Object) -> Errors:
-        errors = super().validate(obj) + _series(obj)
-        if not obj.get("eventTime"):
-            errors.append(field_errors.required("eventTime"))
-        kind = obj.get("type") or ""
-        if kind not in ("Normal", "Warning"):
-            errors.append(field_errors.invalid("type", "", f"has invalid value: {kind}"))
-        source = obj.get("source") or {}
-        old = {
-            **{name: obj.get(name) for name in ("firstTimestamp", "lastTimestamp", "count")},
-            "source": source.get("component") or source.get("host"),
-        }
-        return errors + [field_errors.invalid(name, "", "needs to be unset") for name, value in old.items() if value]
+        new = Field(obj)
+        errors = super().validate(obj) + _series(new["series"])
+        if not new["eventTime"]:
+            errors += new["eventTime"].required()
+        if (kind := obj.get("type") or "") not in ("Normal", "Warning"):
+            errors += new["type"].showing("").invalid(f"has invalid value: {kind}")
+        source = new["source"].showing(new["source"]["component"].value or new["source"]["host"].value)
+        of_old = (new["firstTimestamp"], new["lastTimestamp"], new["count"], source)
+        return errors + [error for one in of_old if one for error in one.showing("").invalid("needs to be unset")]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        errors = _series(obj) if obj.get("series") != old.get("series") else []
-        for name, zero in _FIXED.items():
-            errors += immutable(obj.get(name) or zero, old.get(name) or zero, name)
-        errors += immutable(obj.get("related"), old.get("related"), "related")
-        errors += immutable(obj.get("reportingComponent") or "", old.get("reportingComponent") or "", "reportingController")
-        return errors + immutable(obj.get("reportingInstance") or "", old.get("reportingInstance") or "", "reportingInstance")
+        new, before = Field(obj), Field(old)
+
+        def kept(name: str, zero: Any, called: str = "") -> Errors:
+            return new[called or name].showing(obj.get(name) or zero).same_as(before[name].showing(old.get(name) or zero))
+
+        errors = _series(new["series"]) if obj.get("series") != old.get("series") else []
+        errors += [error for name, zero in _FIXED.items() for error in kept(name, zero)]
+        errors += new["related"].same_as(before["related"])
+        return errors + kept("reportingComponent", "", called=self.reporter) + kept("reportingInstance", "")
 
 
-def _series(obj: Object) -> Errors:
-    series = obj.get("series")
-    if series is None:
+def _series(series: Field) -> Errors:
+    if not series.is_set:
         return []
-    errors = [field_errors.invalid("series.count", "", "should be at least 2")] if (series.get("count") or 0) < 2 else []
-    return errors + ([] if series.get("lastObservedTime") else [field_errors.required("series.lastObservedTime")])
+    errors = series["count"].showing("").invalid("should be at least 2") if (series["count"].value or 0) < 2 else []
+    return errors + ([] if series["lastObservedTime"] else series["lastObservedTime"].required())

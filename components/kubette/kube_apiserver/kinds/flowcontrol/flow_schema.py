@@ -39,7 +39,7 @@ class FlowSchemaStrategy(Strategy):
         return errors + [error for rule in spec["rules"] for error in rule.check(_rule)]
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return conditions.STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(conditions.STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -47,7 +47,7 @@ class PriorityLevelConfigurationStrategy(Strategy):
         return errors + (limited.check(_limited) if limited.is_set else limited.required("must not be empty when type is Limited"))
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return conditions.STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(conditions.STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -41,7 +41,7 @@ class IngressStrategy(Strategy):
         return errors + (class_name.text(names.dns1123_subdomain) if class_name.is_set else [])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return load_balancer.OF_INGRESS(obj.get("status"), "status")
+        return Field(obj)["status"].check(load_balancer.OF_INGRESS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

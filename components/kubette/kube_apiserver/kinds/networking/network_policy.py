@@ -38,12 +38,9 @@ class NetworkPolicyStrategy(Strategy):
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         texts = []
         for direction, peers in (("ingress", "from"), ("egress", "to")):
-            for index, rule in enumerate(obj["spec"].get(direction, ())):
-                for number, peer in enumerate(rule.get(peers, ())):
-                    block, path = peer.get("ipBlock", {}), f"spec.{direction}[{index}].{peers}[{number}].ipBlock"
-                    texts += field_checks.cidr_warnings(block.get("cidr", ""), child(path, "cidr"))
-                    for at, cidr in enumerate(block.get("except", ())):
-                        texts += field_checks.cidr_warnings(cidr, child(child(path, "except"), at))
+            for block in (peer["ipBlock"] for rule in Field(obj)["spec"][direction] for peer in rule[peers]):
+                for cidr in (block["cidr"], *block["except"]):
+                    texts += field_checks.cidr_warnings(cidr.value or "", cidr.path)
         return texts
 
     def cells(self, obj: Object, now: float) -> list[Any]:

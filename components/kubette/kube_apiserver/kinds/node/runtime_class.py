@@ -2,11 +2,12 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names, object_meta
+from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation, scheduling_validation
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -20,22 +21,24 @@ class RuntimeClassStrategy(Strategy):
         pod_defaults.round_up((obj.get("overhead") or {}).get("podFixed"))
 
     def validate_spec(self, obj: Object) -> Errors:
-        handler, scheduling = obj.get("handler") or "", obj.get("scheduling") or {}
-        errors = [field_errors.invalid("handler", handler, text) for text in names.dns1123_label(handler)]
-        fixed = (obj.get("overhead") or {}).get("podFixed")
-        if fixed:
-            errors += resource_validation.of_container({"limits": fixed}, set(), "overhead")
-        errors += object_meta.labels(scheduling.get("nodeSelector"), "scheduling.nodeSelector")
-        tolerations = scheduling.get("tolerations") or []
-        errors += scheduling_validation.tolerations(tolerations, "scheduling.tolerations.tolerations")  # upstream says it twice
-        first: dict[str, int] = {}
-        for index, toleration in enumerate(tolerations):
-            if first.setdefault(str(sorted(toleration.items())), index) != index:
-                errors.append(field_errors.duplicate(f"scheduling.tolerations[{index}]", toleration))
+        runtime = Field(obj)
+        errors = runtime["handler"].text(names.dns1123_label)
+        if fixed := runtime["overhead"]["podFixed"]:
+            # Upstream checks them as the limits of a container, and calls them so.
+            errors += resource_validation.of_container({"limits": fixed.value}, set(), runtime["overhead"].path)
+        errors += runtime["scheduling"]["nodeSelector"].check(object_meta.labels)
+        tolerations = runtime["scheduling"]["tolerations"].otherwise([])
+        twice = tolerations.showing(None)["tolerations"]  # upstream says it twice
+        errors += tolerations.named_as(twice).check(scheduling_validation.tolerations)
+        seen = set()
+        for toleration in tolerations:
+            if (identity := str(sorted(toleration.value.items()))) in seen:
+                errors += toleration.duplicate()
+            seen.add(identity)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj.get("handler", ""), old.get("handler"), "handler")
+        return Field(obj)["handler"].otherwise("").same_as(Field(old)["handler"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), obj.get("handler") or "", cells.age(obj, now)]

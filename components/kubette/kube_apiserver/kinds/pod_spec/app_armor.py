@@ -4,6 +4,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Errors = list[FieldError]
@@ -26,9 +27,9 @@ def copy_to_fields(annotations: dict[str, str], spec: Object) -> None:
             container["securityContext"] = (container.get("securityContext") or {}) | {"appArmorProfile": profile}
 
 
-def warnings(annotations: dict[str, str]) -> list[str]:
-    found = sorted(name for name in annotations if name.startswith(_PREFIX))
-    return [f'{key("metadata.annotations", name)}: deprecated since v1.30; use the "appArmorProfile" field instead' for name in found]
+def warnings(annotations: Field) -> list[str]:
+    found = sorted(name for name in annotations.value or () if name.startswith(_PREFIX))
+    return [text for name in found for text in annotations.entry(name).warning('deprecated since v1.30; use the "appArmorProfile" field instead')]
 
 
 def validate(annotations: dict[str, str], spec: Object, annotations_path: str, spec_path: str) -> Errors:

@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Errors = list[FieldError]
@@ -222,19 +223,19 @@ def _ephemeral_container(container: Object, volumes: dict[str, Object], path: st
 
 def ephemeral_containers(pod: Object, old: Object) -> Errors:
     """An update of the ephemeralcontainers subresource: additions only."""
-    spec = pod.get("spec") or {}
-    path = "spec.ephemeralContainers"
-    volumes, _ = volume_validation.volumes(spec.get("volumes") or [], "spec.volumes")
-    errors = [error for error in containers(spec, volumes, "spec") if error.field.startswith(path)]
-    new = {one.get("name"): one for one in spec.get("ephemeralContainers") or []}
+    spec = Field(pod)["spec"].otherwise({})
+    listed = spec["ephemeralContainers"]
+    volumes, _ = volume_validation.volumes(spec["volumes"].value or [], spec["volumes"].path)
+    errors = [error for error in containers(spec.value, volumes, spec.path) if error.field.startswith(listed.path)]
+    new = {one["name"].value: one.value for one in listed}
     for container in (old.get("spec") or {}).get("ephemeralContainers") or []:
         found = new.get(container.get("name"))
         if found is None:
             text = f'existing ephemeral containers "{container.get("name")}" may not be removed\n'
-            errors.append(field_errors.forbidden(path, text))
+            errors += listed.forbidden(text)
         elif found != container:
             text = f'existing ephemeral containers "{container.get("name")}" may not be changed\n'
-            errors.append(field_errors.forbidden(path, text))
+            errors += listed.forbidden(text)
     return errors
 
 
@@ -361,6 +362,6 @@ def _host_ports(found: list[Object], path: str) -> Errors:
                 continue
             text = f"{port.get('protocol')}/{port.get('hostIP') or ''}/{port['hostPort']}"
             if text in seen:
-                errors.append(field_errors.duplicate(f"{path}[{index}].ports[{number}].hostPort", text))
+                errors += Field(found, path)[index]["ports"][number]["hostPort"].showing(text).duplicate()
             seen.add(text)
     return errors

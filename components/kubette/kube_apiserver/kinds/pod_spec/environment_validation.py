@@ -67,7 +67,7 @@ def sources(sources: list[Object], path: str) -> Errors:
         for kind in kinds:
             name = source[kind].get("name") or ""
             if not name:
-                errors.append(field_errors.required(child(where, f"{kind}.name")))
+                errors.append(field_errors.required(child(child(where, kind), "name")))
             else:
-                errors += [field_errors.invalid(child(where, f"{kind}.name"), name, text) for text in names.dns1123_subdomain(name)]
+                errors += [field_errors.invalid(child(child(where, kind), "name"), name, text) for text in names.dns1123_subdomain(name)]
     return errors

@@ -29,7 +29,7 @@ def pod_template(template: Object, path: str) -> Errors:
     errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
     errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
     if (template.get("spec") or {}).get("ephemeralContainers"):
-        errors.append(field_errors.forbidden(child(path, "spec.ephemeralContainers"), "ephemeral containers not allowed in pod template"))
+        errors.append(field_errors.forbidden(child(child(path, "spec"), "ephemeralContainers"), "ephemeral containers not allowed in pod template"))
     errors += pod_spec(template.get("spec") or {}, child(path, "spec"))
     return errors + app_armor.validate(metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec"))
 
@@ -47,7 +47,8 @@ def pod_spec(spec: Object, path: str) -> Errors:
     errors += object_meta.labels(spec.get("nodeSelector"), child(path, "nodeSelector"))
     errors += security_validation.pod_context(spec, path)
     errors += _pull_secrets(spec.get("imagePullSecrets") or [], child(path, "imagePullSecrets"))
-    errors += scheduling_validation.affinity(spec.get("affinity") or {}, child(path, "affinity"))
+    if spec.get("affinity"):
+        errors += scheduling_validation.affinity(spec["affinity"], child(path, "affinity"))
     errors += _dns_config(spec, path)
     for index, gate in enumerate(spec.get("readinessGates") or []):
         where = child(child(child(path, "readinessGates"), index), "conditionType")

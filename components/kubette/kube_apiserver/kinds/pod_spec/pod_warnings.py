@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery.field_errors import child, key
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 
@@ -29,14 +30,23 @@ _REMOVED_VOLUMES = {
 }
 
 
-def template_warnings(spec: Object, path: str, annotations: dict[str, str] | None = None) -> list[str]:
+def of_template(template: Field) -> list[str]:
+    return of_spec(template["spec"], template["metadata"]["annotations"].value)
+
+
+def of_spec(found: Field, annotations: dict[str, str] | None = None) -> list[str]:
     """What upstream warns of in pods and templates (`pkg/api/pod/warnings.go`)."""
+    spec, path = found.value or {}, found.path
     texts: list[str] = []
     selected = [label for label in spec.get("nodeSelector") or {} if label in _DEPRECATED_NODE_LABELS]
     texts += [f"{key(child(path, 'nodeSelector'), label)}: {_DEPRECATED_NODE_LABELS[label]}" for label in selected]
     if _CRITICAL_POD in (annotations or {}):
-        texts.append(f'metadata.annotations[{_CRITICAL_POD}]: non-functional in v1.16+; use the "priorityClassName" field instead')
-    texts += _affinity_warnings(spec, path) + _volume_warnings(spec, path) + _pull_secret_warnings(spec, path)
+        # Named from the root, also in a template.
+        critical = Field(None)["metadata"]["annotations"].entry(_CRITICAL_POD)
+        texts += critical.warning('non-functional in v1.16+; use the "priorityClassName" field instead')
+    if "topologySpreadConstraints" in spec or "affinity" in spec:
+        texts += _affinity_warnings(found)
+    texts += _volume_warnings(spec, path) + _pull_secret_warnings(spec, path)
     texts += _duplicate_warnings(spec, path)
     grace = spec.get("terminationGracePeriodSeconds")
     if grace is not None and grace < 0:
@@ -44,20 +54,12 @@ def template_warnings(spec: Object, path: str, annotations: dict[str, str] | Non
     return texts
 
 
-def _affinity_warnings(spec: Object, path: str) -> list[str]:
-    texts: list[str] = []
-    for index, constraint in enumerate(spec.get("topologySpreadConstraints") or []):
-        if constraint.get("labelSelector") is None:
-            texts.append(f"{child(child(path, 'topologySpreadConstraints'), index)}.labelSelector: {_NO_SELECTOR}")
-    for kind in ("podAffinity", "podAntiAffinity"):
-        found, where = (spec.get("affinity") or {}).get(kind) or {}, child(path, f"affinity.{kind}")
-        for index, term in enumerate(found.get("requiredDuringSchedulingIgnoredDuringExecution") or []):
-            if term.get("labelSelector") is None:
-                texts.append(f"{where}.requiredDuringSchedulingIgnoredDuringExecution[{index}].labelSelector: {_NO_SELECTOR}")
-        for index, weighted in enumerate(found.get("preferredDuringSchedulingIgnoredDuringExecution") or []):
-            if (weighted.get("podAffinityTerm") or {}).get("labelSelector") is None:
-                texts.append(f"{where}.preferredDuringSchedulingIgnoredDuringExecution[{index}].podAffinityTerm.labelSelector: {_NO_SELECTOR}")
-    return texts
+def _affinity_warnings(spec: Field) -> list[str]:
+    terms = list(spec["topologySpreadConstraints"])
+    for affinity in (spec["affinity"]["podAffinity"], spec["affinity"]["podAntiAffinity"]):
+        terms += affinity["requiredDuringSchedulingIgnoredDuringExecution"]
+        terms += (weighted["podAffinityTerm"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"])
+    return [text for term in terms if not term["labelSelector"].is_set for text in term["labelSelector"].warning(_NO_SELECTOR)]
 
 
 def _volume_warnings(spec: Object, path: str) -> list[str]:

@@ -23,6 +23,8 @@ _IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 def pod_context(spec: Object, path: str) -> Errors:
     context = spec.get("securityContext") or {}
+    if not context and not spec.get("hostPID"):
+        return []  # as most pods; no path need be made for them
     where = child(path, "securityContext")
     errors: Errors = []
     for name in ("fsGroup", "runAsUser", "runAsGroup"):

@@ -304,7 +304,7 @@ def _csi_of_volume(found: Object, path: str) -> Errors:
         if secret is None:
             continue
         for part, check in (("name", names.dns1123_subdomain), ("namespace", names.dns1123_label)):
-            where, value = child(path, f"{name}.{part}"), secret.get(part)
+            where, value = child(child(path, name), part), secret.get(part)
             errors += [field_errors.invalid(where, value, text) for text in check(value)] if value else [field_errors.required(where)]
     return errors
 

@@ -33,7 +33,7 @@ class PodDisruptionBudgetStrategy(Strategy):
         return errors + spec["selector"].check(object_meta.label_selector)
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return _STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(_STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -2,6 +2,7 @@
 
 from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -38,13 +39,12 @@ class RoleStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         cluster = not self.kind.namespaced
-        errors = _rules(obj.get("rules") or [], "rules", cluster=cluster)
-        selectors = (obj.get("aggregationRule") or {}).get("clusterRoleSelectors")
-        if cluster and obj.get("aggregationRule") is not None and not selectors:
-            text = "at least one clusterRoleSelector required if aggregationRule is non-nil"
-            errors.append(field_errors.required("aggregationRule.clusterRoleSelectors", text))
-        for index, selector in enumerate(selectors or []):
-            where = child("aggregationRule.clusterRoleSelectors", index)
-            problems = object_meta.label_selector(selector, where)
-            errors += [*problems, field_errors.invalid(where, None, "invalid label selector.")] if problems else []
+        errors = Field(obj)["rules"].otherwise([]).check(_rules, cluster=cluster)
+        aggregation = Field(obj)["aggregationRule"]
+        selectors = aggregation["clusterRoleSelectors"]
+        if cluster and aggregation.is_set and not selectors:
+            errors += selectors.required("at least one clusterRoleSelector required if aggregationRule is non-nil")
+        for selector in selectors:
+            if problems := selector.check(object_meta.label_selector):
+                errors += problems + selector.showing(None).invalid("invalid label selector.")
         return errors

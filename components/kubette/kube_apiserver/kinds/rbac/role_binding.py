@@ -5,6 +5,9 @@ from typing import Any
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.rules import struct, word
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
@@ -24,25 +27,16 @@ class RoleBindingStrategy(Strategy):
                 subject["apiGroup"] = _RBAC
 
     def validate_spec(self, obj: Object) -> Errors:
-        role = obj.get("roleRef") or {}
-        errors: Errors = []
-        if role.get("apiGroup") != _RBAC:
-            errors.append(field_errors.not_supported("roleRef.apiGroup", role.get("apiGroup") or "", [_RBAC]))
-        kinds = ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
-        if role.get("kind") not in kinds:
-            errors.append(field_errors.not_supported("roleRef.kind", role.get("kind") or "", kinds))
-        if not role.get("name"):
-            errors.append(field_errors.required("roleRef.name"))
-        else:
-            errors += [field_errors.invalid("roleRef.name", role["name"], text) for text in names.path_segment(role["name"])]
-        for index, subject in enumerate(obj.get("subjects") or []):
-            errors += _subject(subject, child("subjects", index), namespaced=self.kind.namespaced)
+        role, kinds = Field(obj)["roleRef"], ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
+        errors = role.check(struct(apiGroup=word(_RBAC), kind=word(*kinds), name=field_checks.segment))
+        for subject in Field(obj)["subjects"]:
+            errors += subject.check(_subject, namespaced=self.kind.namespaced)
         return errors
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         if obj.get("roleRef") == old.get("roleRef"):
             return []
-        return [field_errors.invalid("roleRef", obj.get("roleRef"), "cannot change roleRef")]
+        return Field(obj)["roleRef"].invalid("cannot change roleRef")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         role = obj.get("roleRef") or {}

@@ -14,6 +14,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     optional,
     struct,
 )
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 
@@ -36,7 +37,7 @@ class DeviceClassStrategy(Strategy):
         obj.setdefault("spec", {})
 
     def validate_spec(self, obj: Object) -> Errors:
-        return all_of(struct(selectors=devices.selectors(self.minor)), _SPEC)(obj["spec"], "spec")
+        return Field(obj)["spec"].check(all_of(struct(selectors=devices.selectors(self.minor)), _SPEC))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.age(obj, now)]

@@ -49,7 +49,7 @@ def default(spec: Object) -> None:
                 toleration.setdefault("operator", "Equal")
 
 
-def validate(minor: int, spec: Object, path: str) -> Errors:
+def validate(spec: Object, path: str, minor: int) -> Errors:
     which = of_requests(spec)
     claim = struct(
         requests=each(all_of(struct(name=LABEL), partial(_request, minor)), at_most(_ITEMS_MAX), unique("name")),

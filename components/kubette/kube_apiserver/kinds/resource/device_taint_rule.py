@@ -13,6 +13,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     optional,
     struct,
 )
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 _SPEC = struct(deviceSelector=struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL)), taint=devices.TAINT)
@@ -40,10 +41,10 @@ class DeviceTaintRuleStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return _SPEC(obj["spec"], "spec")
+        return Field(obj)["spec"].check(_SPEC)
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        return struct(conditions=all_of(at_most(8), CONDITIONS))(obj.get("status"), "status")
+        return Field(obj)["status"]["conditions"].check(all_of(at_most(8), CONDITIONS))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         taint = cells.spec(obj).get("taint", {})

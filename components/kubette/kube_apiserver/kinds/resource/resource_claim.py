@@ -3,7 +3,6 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta
-from kubette.apimachinery.field_errors import child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import device_requests, devices
@@ -22,7 +21,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     unique,
     word,
 )
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _NETWORK = struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique()))
@@ -60,27 +60,26 @@ class ResourceClaimStrategy(Strategy):
             status["devices"] = kept
 
     def validate_spec(self, obj: Object) -> Errors:
-        return device_requests.validate(self.minor, obj["spec"], "spec")
+        return Field(obj)["spec"].check(device_requests.validate, self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj["spec"], old["spec"], "spec")
+        return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status, before = cells.status(obj), cells.status(old)
-        errors = _STATUS(status, "status")
-        allocated = _allocated(status)
-        for index, device in enumerate(status.get("devices", ())):
-            if _identity(device) not in allocated:
-                errors.append(field_errors.invalid(child("status.devices", index), _UNPRINTED_DEVICE, "must be an allocated device in the claim"))
-        users, allocation = status.get("reservedFor", ()), status.get("allocation")
-        if users and allocation is None:
-            errors.append(field_errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set"))
-        elif meta.is_being_deleted(obj) and any(user not in before.get("reservedFor", ()) for user in users):
-            why = "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set"
-            errors.append(field_errors.forbidden("status.reservedFor", why))
-        if allocation is not None and "allocation" in before:
-            return errors + immutable(allocation, before["allocation"], "status.allocation")
-        return errors + _allocation(obj["spec"])(allocation, "status.allocation")
+        status, before = Field(obj)["status"], Field(old)["status"]
+        errors = status.check(_STATUS)
+        allocated = _allocated(cells.status(obj))
+        for device in status["devices"]:
+            if _identity(device.value) not in allocated:
+                errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
+        users, allocation = status["reservedFor"], status["allocation"]
+        if users and not allocation.is_set:
+            errors += users.forbidden("may not be specified when `allocated` is not set")
+        elif meta.is_being_deleted(obj) and any(user.value not in (before["reservedFor"].value or ()) for user in users):
+            errors += users.forbidden("new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set")
+        if allocation.is_set and before["allocation"].is_set:
+            return errors + allocation.same_as(before["allocation"])
+        return errors + allocation.check(_allocation(obj["spec"]))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)

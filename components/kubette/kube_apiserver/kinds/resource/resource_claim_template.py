@@ -1,16 +1,13 @@
 """Pure: templates from which each pod gets a claim for devices of its own."""
 
-from functools import partial
 from typing import Any
 
 from kubette.apimachinery import object_meta
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
-from kubette.kube_apiserver.kinds.shared.rules import (
-    Errors,
-    struct,
-)
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.rules import Errors
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 
 class ResourceClaimTemplateStrategy(Strategy):
@@ -23,10 +20,11 @@ class ResourceClaimTemplateStrategy(Strategy):
         device_requests.default(spec.setdefault("spec", {}))
 
     def validate_spec(self, obj: Object) -> Errors:
-        return struct(metadata=object_meta.of_template, spec=partial(device_requests.validate, self.minor))(obj["spec"], "spec")
+        spec = Field(obj)["spec"]
+        return spec["metadata"].check(object_meta.of_template) + spec["spec"].check(device_requests.validate, self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj["spec"], old["spec"], "spec")
+        return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.age(obj, now)]

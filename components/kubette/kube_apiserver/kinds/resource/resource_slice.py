@@ -26,7 +26,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
     unique,
 )
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32
@@ -75,16 +76,16 @@ class ResourceSliceStrategy(Strategy):
         gated_fields.drop_disabled(self.gated, obj, old, context.features)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return all_of(_ORIGIN, _OFFER)(obj["spec"], "spec")
+        return Field(obj)["spec"].check(all_of(_ORIGIN, _OFFER))
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = obj["spec"], old["spec"]
-        errors = immutable(spec["pool"].get("name", ""), before["pool"]["name"], "spec.pool.name")
-        errors += immutable(spec.get("driver", ""), before["driver"], "spec.driver")
-        return errors + immutable(spec.get("nodeName"), before.get("nodeName"), "spec.nodeName")
+        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        errors = spec["pool"]["name"].otherwise("").same_as(before["pool"]["name"]) + spec["driver"].otherwise("").same_as(before["driver"])
+        return errors + spec["nodeName"].same_as(before["nodeName"])
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
-        return _ORIGIN(obj["spec"], "spec") + self.validate_transition(obj, old) + _OFFER(obj["spec"], "spec")
+        spec = Field(obj)["spec"]
+        return spec.check(_ORIGIN) + self.validate_transition(obj, old) + spec.check(_OFFER)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

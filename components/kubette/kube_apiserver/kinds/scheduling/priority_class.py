@@ -3,12 +3,12 @@
 from typing import Any
 
 from kubette.api.priorities import HIGHEST_USER_DEFINABLE_PRIORITY, SYSTEM_PRIORITY_CLASSES
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
@@ -35,15 +35,14 @@ class PriorityClassStrategy(Strategy):
                 return Field(obj)["metadata"]["name"].forbidden(text)
         elif value > HIGHEST_USER_DEFINABLE_PRIORITY:
             text = f"maximum allowed value of a user defined priority is {HIGHEST_USER_DEFINABLE_PRIORITY}"
-            return [field_errors.forbidden("value", text)]
-        policy = obj.get("preemptionPolicy")
-        return field_checks.one_of(policy, "preemptionPolicy", ("PreemptLowerPriority", "Never"))
+            return Field(obj)["value"].forbidden(text)
+        return Field(obj)["preemptionPolicy"].check(field_checks.one_of, ("PreemptLowerPriority", "Never"))
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         errors: Errors = []
         if obj.get("value") != old.get("value"):
-            errors.append(field_errors.forbidden("value", "may not be changed in an update."))
-        return errors + immutable(obj.get("preemptionPolicy"), old.get("preemptionPolicy"), "preemptionPolicy")
+            errors += Field(obj)["value"].forbidden("may not be changed in an update.")
+        return errors + Field(obj)["preemptionPolicy"].same_as(Field(old)["preemptionPolicy"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         default = bool(obj.get("globalDefault"))

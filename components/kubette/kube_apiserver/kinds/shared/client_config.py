@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Errors = list[FieldError]
@@ -26,6 +27,18 @@ def validate(config: Object, path: str) -> Errors:
     if (url is None) == (service is None):
         return [field_errors.required(path, "exactly one of url or service is required")]
     return _service(service, child(path, "service")) if service is not None else _url(config["url"], child(path, "url"))
+
+
+def review_versions(understood: Field) -> Errors:
+    """Of a list that is not empty."""
+    errors: Errors = []
+    seen = set()
+    for version in understood:
+        errors += version.invalid("duplicate version") if version.value in seen else version.text(names.dns1035_label)
+        seen.add(version.value)
+    if seen.isdisjoint(REVIEW_VERSIONS):
+        errors += understood.invalid(f"must include at least one of {', '.join(REVIEW_VERSIONS)}")
+    return errors
 
 
 def _url(url: str, path: str) -> Errors:

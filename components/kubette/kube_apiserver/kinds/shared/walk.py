@@ -68,6 +68,15 @@ class Field:
     def not_supported(self, supported: Iterable[str]) -> Errors:
         return [field_errors.not_supported(self.path, self.value, supported)]
 
+    def too_long(self, limit_bytes: int) -> Errors:
+        return [field_errors.too_long(self.path, limit_bytes)]
+
+    def too_many(self, actual: int, limit: int) -> Errors:
+        return [field_errors.too_many(self.path, actual, limit)]
+
+    def warning(self, text: str) -> list[str]:
+        return [f"{self.path}: {text}"]
+
     def check(self, rule: Callable[..., Errors], *more: Any, **named: Any) -> Errors:
         return rule(self.value, self.path, *more, **named)
 

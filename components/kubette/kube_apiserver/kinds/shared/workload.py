@@ -110,9 +110,7 @@ class WorkloadStrategy(Strategy):
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        template = (obj.get("spec") or {}).get("template") or {}
-        annotations = (template.get("metadata") or {}).get("annotations")
-        return pod_warnings.template_warnings(template.get("spec") or {}, "spec.template.spec", annotations)
+        return pod_warnings.of_template(Field(obj)["spec"]["template"])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]

@@ -3,9 +3,11 @@
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.rules import unique
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -18,21 +20,17 @@ class StorageClassStrategy(Strategy):
         obj.setdefault("volumeBindingMode", "Immediate")
 
     def validate_spec(self, obj: Object) -> Errors:
-        errors = driver_name(obj.get("provisioner") or "", "provisioner")
-        for name, value in (obj.get("parameters") or {}).items():
-            if not name:
-                errors.append(field_errors.invalid("parameters", value, "field can not be empty."))
-        if obj.get("reclaimPolicy") not in ("", "Delete", "Retain"):
-            errors.append(field_errors.not_supported("reclaimPolicy", obj.get("reclaimPolicy"), ("Delete", "Retain")))
-        mode = obj.get("volumeBindingMode")
-        if mode not in ("Immediate", "WaitForFirstConsumer"):
-            errors.append(field_errors.not_supported("volumeBindingMode", mode, ("Immediate", "WaitForFirstConsumer")))
-        return errors + _topologies(obj.get("allowedTopologies") or [])
+        new = Field(obj)
+        errors = new["provisioner"].check(driver_name)
+        if (unnamed := new["parameters"].entry("")).is_set:
+            errors += unnamed.named_as(new["parameters"]).invalid("field can not be empty.")
+        if new["reclaimPolicy"].value != "":
+            errors += new["reclaimPolicy"].one_of("Delete", "Retain")
+        return errors + new["volumeBindingMode"].one_of("Immediate", "WaitForFirstConsumer") + _topologies(new["allowedTopologies"])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return fixed(obj, old, "parameters", "provisioner", "reclaimPolicy") + immutable(
-            obj.get("volumeBindingMode"), old.get("volumeBindingMode"), "volumeBindingMode"
-        )
+        errors = fixed(obj, old, "parameters", "provisioner", "reclaimPolicy")
+        return errors + Field(obj)["volumeBindingMode"].same_as(Field(old)["volumeBindingMode"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         annotations = meta.annotations(obj)
@@ -48,30 +46,27 @@ class StorageClassStrategy(Strategy):
         ]
 
 
-def driver_name(name: str, path: str) -> Errors:
+def driver_name(name: str | None, path: str) -> Errors:
     return [field_errors.invalid(path, name.lower(), text) for text in names.qualified_name(name.lower())] if name else [field_errors.required(path)]
 
 
 def fixed(obj: Object, old: Object, *fields: str) -> Errors:
-    return [field_errors.forbidden(name, f"updates to {name} are forbidden.") for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
+    changed = [name for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
+    return [error for name in changed for error in Field(obj)[name].forbidden(f"updates to {name} are forbidden.")]
 
 
-def _topologies(terms: list[Object]) -> Errors:
+def _topologies(terms: Field) -> Errors:
     errors: Errors = []
     seen: list[dict[str, set[str]]] = []
-    for index, term in enumerate(terms):
-        path = child(child("allowedTopologies", index), "matchLabelExpressions")
+    for term in terms:
         raw: dict[str, set[str]] = {}
-        for number, requirement in enumerate(term.get("matchLabelExpressions") or []):
-            where, name, values = child(path, number), requirement.get("key") or "", requirement.get("values") or []
-            if not values:
-                errors.append(field_errors.required(child(where, "values")))
-            errors += [field_errors.duplicate(child(child(where, "values"), n), value) for n, value in enumerate(values) if value in values[:n]]
-            errors += [field_errors.invalid(child(where, "key"), name, text) for text in names.qualified_name(name)]
-            if name in raw:
-                errors.append(field_errors.duplicate(child(where, "key"), name))
-            raw[name] = set(values)
+        for requirement in term["matchLabelExpressions"]:
+            name, values = requirement["key"].otherwise(""), requirement["values"]
+            errors += (values.check(unique()) if values else values.required()) + name.text(names.qualified_name)
+            if name.value in raw:
+                errors += name.duplicate()
+            raw[name.value] = set(values.value or ())
         if not raw or raw in seen:
-            errors.append(field_errors.duplicate(path, ""))
+            errors += term["matchLabelExpressions"].showing("").duplicate()
         seen.append(raw)
     return errors

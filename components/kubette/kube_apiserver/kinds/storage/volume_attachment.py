@@ -9,7 +9,7 @@ from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
@@ -53,10 +53,10 @@ class VolumeAttachmentStrategy(Strategy):
         return errors + spec["nodeName"].text(names.dns1123_subdomain)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj.get("spec"), old.get("spec"), "spec")
+        return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return _STATUS(obj.get("status"), "status")
+        return Field(obj)["status"].check(_STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.storage.storage_class import driver_name, fixed
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
@@ -15,8 +15,8 @@ class VolumeAttributesClassStrategy(Strategy):
     printer_columns = cells.columns("Name", "DriverName", "Age")
 
     def validate_spec(self, obj: Object) -> Errors:
-        errors = driver_name(obj.get("driverName") or "", "driverName")
-        return errors if obj.get("parameters") else [*errors, field_errors.required("parameters", "must contain at least one key/value pair")]
+        errors, parameters = Field(obj)["driverName"].check(driver_name), Field(obj)["parameters"]
+        return errors if parameters else errors + parameters.required("must contain at least one key/value pair")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         return fixed(obj, old, "driverName", "parameters")

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import meta, names
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -13,7 +13,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
     text,
 )
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy, immutable
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 _STATUS = struct(resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS)
 _ENDS = {"Succeeded": "success", "Failed": "failed"}
@@ -29,21 +30,21 @@ class StorageVersionMigrationStrategy(Strategy):
         obj.setdefault("spec", {}).setdefault("resource", {}).setdefault("group", "")
 
     def validate_spec(self, obj: Object) -> Errors:
-        return struct(resource=struct(resource=required(text(names.dns1035_label))))(obj["spec"], "spec")
+        return Field(obj)["spec"].check(struct(resource=struct(resource=required(text(names.dns1035_label)))))
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        return immutable(obj["spec"], old["spec"], "spec")
+        return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status = cells.status(obj)
-        errors = _STATUS(status, "status")
-        if before := cells.status(old).get("resourceVersion"):
-            errors += immutable(status.get("resourceVersion", ""), before, "status.resourceVersion")
+        status, before = Field(obj)["status"], Field(old)["status"]
+        errors = status.check(_STATUS)
+        if before["resourceVersion"]:
+            errors += status["resourceVersion"].otherwise("").same_as(before["resourceVersion"])
         ends, ended = ([end for condition, end in _ENDS.items() if meta.is_condition_true(one, condition)] for one in (obj, old))
         problems = ["Both success and failed conditions cannot be true at the same time"] if len(ends) > 1 else []
         problems += [f"Running condition cannot be true when {end} condition is true" for end in ends if meta.is_condition_true(obj, "Running")]
         problems += [f"{end.title()} condition cannot be set to false once it is true" for end in ended if end not in ends]
-        return errors + [field_errors.invalid("status.conditions", status.get("conditions"), why) for why in problems]
+        return errors + [error for why in problems for error in status["conditions"].invalid(why)]
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         resource = cells.spec(obj).get("resource", {})
