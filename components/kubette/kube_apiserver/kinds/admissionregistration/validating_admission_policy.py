@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError, Struct
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, Errors, each, optional, required, struct, word
@@ -18,7 +19,16 @@ if TYPE_CHECKING:
 _ANNOTATIONS_MAX = 20
 _ANNOTATION_BYTES_MAX = 5 * 1024
 _REASON = struct(reason=optional(word("Forbidden", "Invalid", "RequestEntityTooLarge")))
-_STATUS = struct(typeChecking=struct(expressionWarnings=each(struct(warning=required(), fieldRef=required()))), conditions=CONDITIONS)
+
+
+def _field_reference(given: str | None, path: str) -> Errors:
+    reference = Field((given or "").strip(), path)
+    if not reference:
+        return reference.required()
+    return reference.invalid(f"invalid JSONPath: {why}") if (why := field_reference.fault(reference.value)) else []
+
+
+_STATUS = struct(typeChecking=struct(expressionWarnings=each(struct(warning=required(), fieldRef=_field_reference))), conditions=CONDITIONS)
 
 
 class ValidatingAdmissionPolicyStrategy(PolicyStrategy):

@@ -101,6 +101,7 @@ class PodStrategy(Strategy):
     def prepare_for_status_update(self, obj: Object, old: Object) -> None:
         super().prepare_for_status_update(obj, old)
         pod_status.default(obj.get("status") or {})
+        pod_status.drop_disabled(obj.get("status") or {}, self.minor)
         quality = (old.get("status") or {}).get("qosClass")
         if quality:
             obj.setdefault("status", {}).setdefault("qosClass", quality)

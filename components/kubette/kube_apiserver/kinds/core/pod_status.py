@@ -5,11 +5,14 @@ from typing import Any
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Errors = list[FieldError]
 
 _LISTS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers", "ephemeralContainerStatuses": "ephemeralContainers"}
+_HEALTH = "allocatedResourcesStatus"
+_HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
 _ONE_A_FAMILY = "may specify no more than one IP for each IP family"
 _GENERATION = rules.struct(observedGeneration=rules.at_least(0, "must be a non-negative integer"))
 _ID = rules.text(lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)])
@@ -25,6 +28,13 @@ def default(status: Object) -> None:
         status["podIP"] = first
 
 
+def drop_disabled(status: Object, minor: int) -> None:
+    if minor < _HEALTH_SINCE_MINOR:
+        for name in _LISTS:
+            for one in status.get(name) or ():
+                one.pop(_HEALTH, None)
+
+
 def validate(status: Object, path: str, old: Object) -> Errors:
     spec, before = old.get("spec") or {}, old.get("status") or {}
     errors = rules.struct(conditions=rules.each(_condition))(status, path)
@@ -38,7 +48,40 @@ def validate(status: Object, path: str, old: Object) -> Errors:
     errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"))
     errors += _addresses(status.get("podIPs", []), child(path, "podIPs"))
     errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
-    return errors + rules.struct(**dict.fromkeys(_LISTS, _USERS))(status, path)
+    errors += rules.struct(**dict.fromkeys(_LISTS, _USERS))(status, path)
+    for name, group in _LISTS.items():
+        # Nearly no status tells of devices, and every pod's is written several times.
+        if any(_HEALTH in one for one in status.get(name, ())):
+            errors += _health_of_devices(Field(status, path)[name], spec, group)
+    return errors
+
+
+def _health_of_devices(statuses: Field, spec: Object, group: str) -> Errors:
+    errors: Errors = []
+    wanted = {one.get("name"): one.get("resources", {}) for one in spec.get(group, ())}
+    for status in statuses:
+        if group == "ephemeralContainers":
+            errors += status[_HEALTH].forbidden("must not be specified in container status") if status[_HEALTH] else []
+            continue
+        for resource in status[_HEALTH]:
+            # The status of a container that the spec lacks is let through.
+            if (resources := wanted.get(status["name"].value)) is not None:
+                errors += _asked_for(resource["name"].otherwise(""), resources)
+            seen = set()
+            for device in resource["resources"]:
+                errors += device["health"].otherwise("").one_of("Healthy", "Unhealthy", "Unknown")
+                if (identity := device["resourceID"].otherwise("")).value in seen:
+                    errors += identity.duplicate()
+                seen.add(identity.value)
+    return errors
+
+
+def _asked_for(name: Field, resources: Object) -> Errors:
+    if not name.value.startswith("claim:"):
+        return [] if name.value in resources.get("requests", ()) else name.invalid("must match one of the container's resource requests")
+    claims = [f"claim:{one.get('name', '')}" + (f"/{one['request']}" if one.get("request") else "") for one in resources.get("claims", ())]
+    why = "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
+    return [] if name.value in claims else name.invalid(why)
 
 
 def _condition(condition: Object, path: str) -> Errors:

@@ -83,7 +83,11 @@ def _request(minor: int, request: Object, path: str) -> Errors:
         return [field_errors.invalid(path, None, f"{_ONE_WAY}, but multiple fields are set")]
     if "exactly" not in request and "firstAvailable" not in request:
         return [field_errors.required(path, _ONE_WAY)]
-    wish = all_of(struct(deviceClassName=required(SUBDOMAIN), selectors=devices.selectors(minor)), _amount, struct(tolerations=each(_toleration)))
+    wish = all_of(
+        struct(deviceClassName=required(SUBDOMAIN), selectors=devices.selectors(minor)),
+        _amount,
+        struct(tolerations=each(partial(_toleration, minor))),
+    )
     return struct(exactly=optional(wish), firstAvailable=each(all_of(struct(name=LABEL), wish), at_most(8), unique("name")))(request, path)
 
 
@@ -96,10 +100,10 @@ def _amount(wish: Object, path: str) -> Errors:
     return struct(allocationMode=word("All", "ExactCount"))(wish, path)
 
 
-def _toleration(toleration: Object, path: str) -> Errors:
+def _toleration(minor: int, toleration: Object, path: str) -> Errors:
     by_operator = {"Equal": LABEL_VALUE, "Exists": holds(lambda value: not value, "must be empty for operator `Exists`")}
     value = by_operator.get(toleration["operator"], all_of())
-    return struct(key=optional(QUALIFIED_NAME), operator=word(*by_operator), value=value, effect=optional(devices.EFFECT))(toleration, path)
+    return struct(key=optional(QUALIFIED_NAME), operator=word(*by_operator), value=value, effect=optional(devices.effect(minor)))(toleration, path)
 
 
 def _constraint(constraint: Object, path: str) -> Errors:

@@ -16,7 +16,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
-_SPEC = struct(deviceSelector=struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL)), taint=devices.TAINT)
+_SELECTOR = struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL))
 
 
 class DeviceTaintRuleStrategy(Strategy):
@@ -41,7 +41,7 @@ class DeviceTaintRuleStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return Field(obj)["spec"].check(_SPEC)
+        return Field(obj)["spec"].check(struct(deviceSelector=_SELECTOR, taint=devices.taint(self.minor)))
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
         return Field(obj)["status"]["conditions"].check(all_of(at_most(8), CONDITIONS))

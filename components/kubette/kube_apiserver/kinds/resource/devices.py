@@ -19,8 +19,10 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     holds,
     required,
     struct,
+    unique,
     word,
 )
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object
 
 POSITIVE = at_least(1, "must be greater than zero")
@@ -34,10 +36,18 @@ _NO_C_NAME = names.regex_error(
     "MyName",
 )
 _IDENTIFIER = all_of(bytes_at_most(32), holds(re.compile(_C_NAME).fullmatch, _NO_C_NAME))
+_CONDITION_TYPES = each(QUALIFIED_NAME, at_most(4))
 
 POOL = required(bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)])
-EFFECT = word("NoExecute", "NoSchedule", "None")
-TAINT = struct(key=QUALIFIED_NAME, value=LABEL_VALUE, effect=required(EFFECT))
+NEWER_TAINTS_SINCE_MINOR = 35  # a device may have more of them, and they may be without effect
+
+
+def effect(minor: int) -> Rule:
+    return word("NoExecute", "NoSchedule", *(["None"] if minor >= NEWER_TAINTS_SINCE_MINOR else []))
+
+
+def taint(minor: int) -> Rule:
+    return struct(key=QUALIFIED_NAME, value=LABEL_VALUE, effect=required(effect(minor)))
 
 
 def driver(name: str | None, path: str) -> Errors:
@@ -61,6 +71,24 @@ def raw_object(value: Any, path: str) -> Errors:
     if len(codec.encode(value)) > _PARAMETERS_BYTES_MAX:
         return [field_errors.too_long(path, _PARAMETERS_BYTES_MAX)]
     return []
+
+
+def binding_conditions(holder: Object, path: str) -> Errors:
+    """Of a device, or of the result that allocates it."""
+    good, bad = Field(holder, path)["bindingConditions"], Field(holder, path)["bindingFailureConditions"]
+    errors = good.check(_CONDITION_TYPES) + bad.check(_CONDITION_TYPES) + good.check(unique())
+    awaited, seen = set(good.value or ()), set()
+    for one in bad:
+        if one.value in seen:
+            errors += one.duplicate()
+        seen.add(one.value)
+        if one.value in awaited:
+            errors += one.invalid("bindingFailureConditions must not overlap with bindingConditions")
+    if bad and not good:
+        errors += good.invalid("bindingConditions are required to use bindingFailureConditions")
+    if good and not bad:
+        errors += bad.invalid("bindingFailureConditions are required to use bindingConditions")
+    return errors
 
 
 def stamp(taint: Object, now: str) -> None:

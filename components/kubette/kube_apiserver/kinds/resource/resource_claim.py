@@ -1,5 +1,6 @@
 """Pure: claims for devices: what is asked for, what was allocated, who uses it."""
 
+import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta
@@ -31,6 +32,7 @@ _STATUS = struct(
     devices=each(all_of(_DEVICE, struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK))),
 )
 _UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})  # upstream prints a struct whose parts are private
+_UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _RESULT = "status.allocation.devices.results"
 _GATED = device_requests.gated("spec")
 _GATED["DRAAdminAccess"] += (f"{_RESULT}.adminAccess",)
@@ -88,12 +90,24 @@ class ResourceClaimStrategy(Strategy):
 
 
 def _allocation(spec: Object) -> Rule:
-    result = all_of(struct(request=device_requests.reference(spec)), _DEVICE)
+    result = all_of(struct(request=device_requests.reference(spec)), _DEVICE, devices.binding_conditions, struct(shareID=optional(_share_id)))
     config = all_of(struct(source=required(word("FromClaim", "FromClass"))), device_requests.of_requests(spec), devices.CONFIGURATION)
     return struct(
         devices=struct(results=each(result, at_most(32)), config=each(config, at_most(64))),
         nodeSelector=optional(scheduling_validation.node_selector),
     )
+
+
+def _share_id(given: str, path: str) -> Errors:
+    """Upstream reads a UUID in four spellings, and takes one."""
+    share, length = Field(given, path), len(given.encode())
+    if re.fullmatch(_UUID, given):
+        return []
+    if length not in (32, 36, 38, 45):
+        return share.invalid(f"error validating uid: invalid UUID length: {length}")
+    if not re.fullmatch(f"(?i)[0-9a-f]{{32}}|(urn:uuid:)?{_UUID}|.{_UUID}.", given):
+        return share.invalid("error validating uid: invalid UUID format")
+    return share.invalid("uid must be in RFC 4122 normalized form, `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` with lowercase hexadecimal characters")
 
 
 def _identity(device: Object) -> str:

@@ -4,14 +4,12 @@ import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
-from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.resource import counters, devices, request_policy
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
-    QUALIFIED_NAME,
     Errors,
     all_of,
     at_least,
@@ -21,7 +19,6 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     entries,
     holds,
     optional,
-    required,
     struct,
     text,
     unique,
@@ -31,6 +28,8 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32
+_DEVICES_MAX = 128
+_LARGE_DEVICES_MAX = 64  # where any has taints or consumes counters
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = f"({_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
 _SEMVER = re.compile(rf"{_NUMBER}(\.{_NUMBER}){{2}}(-{_PRERELEASE}(\.{_PRERELEASE})*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?")
@@ -76,7 +75,7 @@ class ResourceSliceStrategy(Strategy):
         gated_fields.drop_disabled(self.gated, obj, old, context.features)
 
     def validate_spec(self, obj: Object) -> Errors:
-        return Field(obj)["spec"].check(all_of(_ORIGIN, _OFFER))
+        return Field(obj)["spec"].check(_ORIGIN) + _offer(Field(obj)["spec"], self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]
@@ -85,7 +84,7 @@ class ResourceSliceStrategy(Strategy):
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         spec = Field(obj)["spec"]
-        return spec.check(_ORIGIN) + self.validate_transition(obj, old) + spec.check(_OFFER)
+        return spec.check(_ORIGIN) + self.validate_transition(obj, old) + _offer(spec, self.minor)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
@@ -109,17 +108,34 @@ def _one_place(spec: Object, path: str) -> Errors:
     return [] if given else [field_errors.required(path, why)]
 
 
-def _places_of_devices(spec: Object, path: str) -> Errors:
-    def check(device: Object, where: str) -> Errors:
-        given, switch = _places(device), "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
-        if not spec.get("perDeviceNodeSelection"):
-            return [field_errors.invalid(where, None, f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {switch}")] if given else []
-        why = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {switch}"
-        if len(given) > 1:
-            return [field_errors.invalid(where, "{" + ", ".join(given) + "}", why)]
-        return _PLACE(device, where) if given else [field_errors.required(where, why)]
+def _offer(spec: Field, minor: int) -> Errors:
+    errors, offered, limit = spec.check(_PLACE) + spec.check(_one_place), spec["devices"], _DEVICES_MAX
+    if minor >= counters.APART_SINCE_MINOR:
+        if spec["sharedCounters"] and offered:
+            errors += spec.showing("").invalid("only one of `sharedCounters` or `devices` is allowed")
+        if any(device["taints"] or device["consumesCounters"] for device in offered):
+            limit = _LARGE_DEVICES_MAX
+    for device in offered:
+        errors += _device(device, spec, minor)
+    return errors + offered.check(all_of(at_most(limit), unique("name"))) + counters.shared(spec, minor)
 
-    return struct(devices=each(check))(spec, path)
+
+def _device(device: Field, spec: Field, minor: int) -> Errors:
+    errors = device["name"].check(LABEL) + _properties(device)
+    errors += device["taints"].check(each(devices.taint(minor), at_most(16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4)))
+    return errors + counters.consumed(device, spec, minor) + _place_of_device(device, spec) + device.check(devices.binding_conditions)
+
+
+def _place_of_device(device: Field, spec: Field) -> Errors:
+    switch = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
+    if not spec["perDeviceNodeSelection"]:
+        why = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {switch}"
+        return device.showing(None).invalid(why) if device.value.keys() & _PLACES else []
+    errors, given = device.check(_PLACE_OF_DEVICE), _places(device.value)
+    why = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {switch}"
+    if len(given) > 1:
+        return errors + device.showing("{" + ", ".join(given) + "}").invalid(why)
+    return errors if given else errors + device.required(why)
 
 
 def _one_value(attribute: Object, path: str) -> Errors:
@@ -129,27 +145,20 @@ def _one_value(attribute: Object, path: str) -> Errors:
     return [] if attribute else [field_errors.required(path, why)]
 
 
-def _properties(device: Object, path: str) -> Errors:
-    capacities = device.get("capacity", {})
+def _properties(device: Field) -> Errors:
+    attributes, capacities = device["attributes"].otherwise({}), device["capacity"].otherwise({})
     errors: Errors = []
-    if (count := len(device.get("attributes", ())) + len(capacities)) > _PROPERTIES_MAX:
-        errors.append(field_errors.invalid(path, count, f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}"))
-    for name, capacity in capacities.items():
-        if "requestPolicy" not in capacity:
-            continue
-        where = child(field_errors.key(child(path, "capacity"), name), "requestPolicy")
-        if device.get("allowMultipleAllocations"):
-            errors += _request_policy(capacity["requestPolicy"], where)
-        else:
-            errors.append(field_errors.forbidden(where, "allowMultipleAllocations must be true"))
+    if (count := len(attributes.value) + len(capacities.value)) > _PROPERTIES_MAX:
+        errors += device.showing(count).invalid(f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}")
+    errors += attributes.check(entries(devices.attribute_name, _VALUE, _one_value))
+    for name in capacities.value:
+        capacity = capacities.entry(name)
+        errors += capacity.showing(name).check(devices.attribute_name)
+        if device["allowMultipleAllocations"]:
+            errors += request_policy.validate(capacity)
+        elif capacity["requestPolicy"].is_set:
+            errors += capacity["requestPolicy"].forbidden("allowMultipleAllocations must be true")
     return errors
-
-
-def _request_policy(policy: Object, path: str) -> Errors:
-    given = [name for name in ("validValues", "validRange") if name in policy]
-    if len(given) > 1:
-        return [field_errors.forbidden(path, 'exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time')]
-    return [field_errors.required(child(path, "default"), f"required when {name} is defined") for name in given if "default" not in policy]
 
 
 _TRUE = optional(holds(bool, "must be either unset or set to true"))
@@ -169,18 +178,8 @@ _PLACE = struct(
 _VALUE = struct(
     string=bytes_at_most(64), version=optional(holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), bytes_at_most(64))
 )
-_COUNTERS = required(entries(LABEL), at_most(32))
-_DEVICE = struct(
-    name=LABEL,
-    attributes=entries(devices.attribute_name, _VALUE, _one_value),
-    capacity=entries(devices.attribute_name),
-    taints=each(devices.TAINT, at_most(16)),
-    consumesCounters=each(struct(counterSet=required(LABEL), counters=_COUNTERS), unique("counterSet")),
-    bindingConditions=each(QUALIFIED_NAME, at_most(4), unique()),
-    bindingFailureConditions=each(QUALIFIED_NAME, at_most(4), unique()),
+_PLACE_OF_DEVICE = struct(
+    nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must not be empty"])),
+    nodeSelector=optional(scheduling_validation.node_selector),
+    allNodes=_TRUE,
 )
-_CONTENT = struct(
-    devices=each(all_of(_DEVICE, _properties), at_most(128), unique("name")),
-    sharedCounters=each(struct(name=required(LABEL), counters=_COUNTERS), at_most(8), unique("name")),
-)
-_OFFER = all_of(_PLACE, _one_place, _CONTENT, _places_of_devices)

@@ -12,7 +12,6 @@ _CHANGES = (
     (37, '^(supported values: )"MountOption", ', r"\1"),
     (35, "^a valid label key must", "a qualified name must"),
     (35, "`configMapKeyRef`, `secretKeyRef` or `fileKeyRef`$", "`configMapKeyRef` or `secretKeyRef`"),
-    (35, '^(supported values: "NoExecute", "NoSchedule"), "None"$', r"\1"),
 )
 
 

@@ -1,0 +1,65 @@
+"""Fields of devices that the judge's release drops unless a gate is on.
+
+`gated_answers.txt` has the form of `answers.txt`. It holds what kube-apiserver 1.34.3 said with `GATES` and with ResourceHealthStatus on.
+"""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness import api_answers, api_in_process, apiserver
+from kubette.api.releases import NEWEST_MINOR
+from kubette.apimachinery.patch import merge_patch
+from kubette.kube_apiserver.kinds.lookup import strategy_for
+
+GATES = "--feature-gates=DRAConsumableCapacity=true,DRADeviceBindingConditions=true,DRADeviceTaints=true,DRAPartitionableDevices=true"
+RECORDED = {lines[0]: lines[1:] for lines in map(str.splitlines, Path(__file__).with_name("gated_answers.txt").read_text().split("\n\n"))}
+SPECIMENS = api_answers.specimens(NEWEST_MINOR)
+COUNTERS = {"c": {"value": "1"}}
+
+
+@pytest.mark.slow
+@pytest.mark.asyncio
+@pytest.mark.parametrize("kind", RECORDED)
+async def test_a_kind_answers_as_upstream_with_its_gates_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    # ResourceHealthStatus is no gate here: the newest release has it on.
+    if kind != "v1 Pod":
+        monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
+    async with api_in_process.serving(tmp_path, [GATES]) as api:
+        assert await api_answers.answered(api, SPECIMENS[kind], RECORDED[kind]) == RECORDED[kind]
+
+
+def refusals_of_slice(**spec: Any) -> list[str]:
+    specimen = SPECIMENS["resource.k8s.io/v1 ResourceSlice"]
+    return [str(error) for error in strategy_for(specimen.kind).validate_spec(merge_patch(specimen.obj, {"spec": spec}))]
+
+
+def test_newer_releases_keep_counters_and_devices_in_slices_of_their_own() -> None:
+    shared, devices = [{"name": "s", "counters": COUNTERS}], [{"name": "a", "consumesCounters": [{"counterSet": "s", "counters": COUNTERS}]}]
+    assert refusals_of_slice(sharedCounters=shared) == refusals_of_slice(devices=devices) == []
+    assert refusals_of_slice(sharedCounters=shared, devices=devices) == [
+        'spec: Invalid value: "": only one of `sharedCounters` or `devices` is allowed'
+    ]
+
+
+def test_a_slice_with_a_taint_holds_fewer_devices() -> None:
+    plain = [{"name": f"d{number}"} for number in range(64)]
+    assert refusals_of_slice(devices=[*plain, {"name": "a"}]) == []
+    tainted = {"name": "a", "taints": [{"key": "a", "effect": "NoSchedule"}]}
+    assert refusals_of_slice(devices=[*plain, tainted]) == ["spec.devices: Too many: 65: must have at most 64 items"]
+
+
+def test_a_step_of_zero_is_refused() -> None:
+    capacity = {"value": "2", "requestPolicy": {"default": "1", "validRange": {"min": "1", "step": "0"}}}
+    assert refusals_of_slice(devices=[{"name": "a", "allowMultipleAllocations": True, "capacity": {"c": capacity}}]) == [
+        'spec.devices[0].capacity[c].requestPolicy.validRange.step: Invalid value: "0": must not be zero'
+    ]
+
+
+@pytest.mark.parametrize("name", ["example.com/gpu", "claim:a", "claim:b/c"])
+def test_a_status_may_tell_of_what_its_container_asked_for(name: str) -> None:
+    resources = {"requests": {"example.com/gpu": "1"}, "claims": [{"name": "a"}, {"name": "b", "request": "c"}]}
+    old = {"spec": {"containers": [{"name": "a", "resources": resources}]}}
+    status = {"containerStatuses": [{"name": "a", "allocatedResourcesStatus": [{"name": name}]}]}
+    assert strategy_for(SPECIMENS["v1 Pod"].kind).validate_status(old | {"status": status}, old) == []
