@@ -15,6 +15,7 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
 Object = dict[str, Any]
@@ -24,7 +25,7 @@ NORMAL, WARNING = "Normal", "Warning"
 QUEUE_EVENTS_MAX = 1000  # upstream's; events beyond are dropped
 MESSAGE_BYTES_MAX = 1024
 SEND_ATTEMPTS = 12
-SEND_RETRY_S = 10.0
+SEND_RETRIES = Backoff(base_s=0.5, cap_s=10.0)  # upstream's 10 s from the start would hold up all events of a boot behind the first
 SERIES_ENTRIES_MAX = 1024
 SERIES_REFRESH_S = 360.0  # a series that stays quiet for this long is over
 
@@ -75,7 +76,7 @@ class _Sender:
                     if attempt == SEND_ATTEMPTS:
                         log.error("Unable to write event (retry limit exceeded!)", err=error)
                         break
-                    await asyncio.sleep(SEND_RETRY_S)
+                    await asyncio.sleep(SEND_RETRIES.delay(attempt - 1))
                 except status.ApiError as error:
                     # The server understood and refused: for instance a namespace that is going away.
                     log.v(2, "Server rejected event", err=error, event=meta.key(event))

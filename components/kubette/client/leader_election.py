@@ -21,7 +21,8 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-RETRY_JITTER = 1.2  # upstream's JitterFactor, so that waiting candidates do not ask in step
+RETRY_JITTER = 1.2  # upstream's JitterFactor, which the settings must leave room for
+_SPREAD = 0.1  # so that candidates do not ask in step; no more, since a lease's time counts from the look that found it renewed
 _TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
@@ -139,7 +140,7 @@ class LeaderElector:
         while True:
             if await self._try_acquire_or_renew():
                 break
-            delay_s = self._config.retry_period_s * (1 + RETRY_JITTER * self._rng.random())
+            delay_s = self._config.retry_period_s * (1 + _SPREAD * self._rng.random())
             if self._errors:
                 # The retry period is for a lease that another holds. An API server that does not answer, as while it starts beside us, is asked sooner.
                 delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
