@@ -21,6 +21,8 @@ Server = Callable[..., Awaitable[Answer]]  # as `api_in_process.Api`
 
 _FOLDER = Path(__file__).parents[1] / "unit" / "kube_apiserver"
 ANSWERS = _FOLDER / "kinds" / "answers.txt"
+GATED_ANSWERS = ANSWERS.with_name("gated_answers.txt")
+GATES = "--feature-gates=DRAConsumableCapacity=true,DRADeviceBindingConditions=true,DRADeviceTaints=true,DRAPartitionableDevices=true"
 _PATCHES = {"merge": "merge-patch+json", "strategic": "strategic-merge-patch+json", "apply": "apply-patch+yaml"}
 WAYS = ("create", *_PATCHES)
 _OF_THE_RUN = {
@@ -103,9 +105,9 @@ def beyond(got: Any, sent: Any) -> Any:
     return got
 
 
-def recorded() -> dict[str, list[str]]:
-    """The lines of `answers.txt` by kind."""
-    return {lines[0]: lines[1:] for lines in map(str.splitlines, ANSWERS.read_text().split("\n\n"))}
+def recorded(file: Path = ANSWERS) -> dict[str, list[str]]:
+    """Its lines by kind."""
+    return {lines[0]: lines[1:] for lines in map(str.splitlines, file.read_text().split("\n\n"))}
 
 
 async def answered(server: Server, specimen: Specimen, lines: list[str]) -> list[str]:

@@ -33,6 +33,7 @@ from kubette.etcdctl.errors import CommandError
 from kubette.init import calendar_events, journal_text, unit_file
 from kubette.kube_apiserver import request_info
 from kubette.kube_apiserver.filters import negotiation
+from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.batch import cron_schedule
 from kubette.kube_controller_manager.job import indexes
 from kubette.kubelet.containers import env_files, network_files
@@ -165,6 +166,7 @@ PARSERS: dict[str, Parser] = {
         ['{{range .spec.containers}}{{.name}}{{"\\n"}}{{end}}', "{{if .kind}}{{index .spec.containers 0}}{{else}}no{{end}}"],
     ),
     "CEL": Parser(syntax.parse, syntax.CompileError, ["self.a.all(x, x > 1.5e3) ? 'a\\n\\u00e9' : b\"\\x00\"", "{1u: [0x1f]}[1u][0] == -1"]),
+    "a policy's field": Parser(field_reference.fault, (), ["spec.validations[0].expression", 'a[?(@.b=="c")]..d[1:2]']),
     "cron": Parser(cron_schedule.problems, (), ["*/5 1-3 1,2 JAN mon", "@every 1h", "CRON_TZ=UTC 0 0 * * ?"]),
     "Accept": Parser(negotiation.negotiate, ApiError, ["application/json;as=Table;v=v1;g=meta.k8s.io;q=0.9, */*"]),
     "path of a request": Parser(

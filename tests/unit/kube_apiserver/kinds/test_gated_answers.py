@@ -1,6 +1,6 @@
 """Fields of devices that the judge's release drops unless a gate is on.
 
-`gated_answers.txt` has the form of `answers.txt`. It holds what kube-apiserver 1.34.3 said with `GATES` and with ResourceHealthStatus on.
+`gated_answers.txt` has the form of `answers.txt`. It holds what kube-apiserver 1.34.3 said with `api_answers.GATES` and with ResourceHealthStatus on.
 """
 
 from pathlib import Path
@@ -13,8 +13,7 @@ from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.patch import merge_patch
 from kubette.kube_apiserver.kinds.lookup import strategy_for
 
-GATES = "--feature-gates=DRAConsumableCapacity=true,DRADeviceBindingConditions=true,DRADeviceTaints=true,DRAPartitionableDevices=true"
-RECORDED = {lines[0]: lines[1:] for lines in map(str.splitlines, Path(__file__).with_name("gated_answers.txt").read_text().split("\n\n"))}
+RECORDED = api_answers.recorded(api_answers.GATED_ANSWERS)
 SPECIMENS = api_answers.specimens(NEWEST_MINOR)
 COUNTERS = {"c": {"value": "1"}}
 
@@ -26,7 +25,7 @@ async def test_a_kind_answers_as_upstream_with_its_gates_on(tmp_path: Path, monk
     # ResourceHealthStatus is no gate here: the newest release has it on.
     if kind != "v1 Pod":
         monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
-    async with api_in_process.serving(tmp_path, [GATES]) as api:
+    async with api_in_process.serving(tmp_path, [api_answers.GATES]) as api:
         assert await api_answers.answered(api, SPECIMENS[kind], RECORDED[kind]) == RECORDED[kind]
 
 
