@@ -68,8 +68,8 @@ def test_a_greedy_flow_fills_only_its_own_queues_and_a_modest_one_passes_it():
     with pytest.raises(Rejected, match="queue-full"):
         level.enqueue("greedy", "greedy")
     level.enqueue("modest", "modest")
-    first_turn = list(made.next_turn())
-    assert (len(first_turn), first_turn.index("modest")) == (BEGUN_A_TURN_MAX, 6)
+    first, second = list(made.next_turn()), list(made.next_turn())
+    assert (len(first), (first + second).index("modest")) == (BEGUN_A_TURN_MAX, 6)
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.lister import Lister
 Object = dict[str, Any]
 
 _GROUP = "rbac.authorization.k8s.io"
+USERS_MAX = 10_000  # whose cluster-wide bindings are remembered
 
 
 class PrivilegedGroups:
@@ -34,6 +35,7 @@ class Rbac:
 
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
+        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[Object, Object]]]] = {}  # by name and groups, as of a version
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
         for binding, subject, rules in await self._grants(attrs.user, attrs.namespace if attrs.is_resource else ""):
@@ -47,17 +49,24 @@ class Rbac:
 
     async def _grants(self, user: UserInfo, namespace: str) -> list[tuple[Object, Object, list[Rule]]]:
         """Each binding of this user, the subject by which it is one, and the rules of its role: cluster-wide ones first."""
-        found = []
-        for binding in await self._lister.list(_GROUP, "clusterrolebindings"):
-            subject = _subject(binding, user, "")
-            if subject is not None:
-                found.append((binding, subject, await self.role_rules(binding["roleRef"], "")))
+        found = [(binding, subject, await self.role_rules(binding["roleRef"], "")) for binding, subject in await self._cluster_bindings(user)]
         if namespace:
             for binding in await self._lister.list(_GROUP, "rolebindings", namespace):
                 subject = _subject(binding, user, namespace)
                 if subject is not None:
                     found.append((binding, subject, await self.role_rules(binding["roleRef"], namespace)))
         return found
+
+    async def _cluster_bindings(self, user: UserInfo) -> list[tuple[Object, Object]]:
+        """Kept until one changes: a cluster has some sixty, and every request would walk them all."""
+        who, version = (user.name, *user.groups), await self._lister.version(_GROUP, "clusterrolebindings")
+        kept = self._bound.get(who)
+        if kept is None or kept[0] != version:
+            bindings = await self._lister.list(_GROUP, "clusterrolebindings")
+            if len(self._bound) >= USERS_MAX:
+                self._bound.clear()
+            kept = self._bound[who] = version, [(one, subject) for one in bindings if (subject := _subject(one, user, "")) is not None]
+        return kept[1]
 
     async def role_rules(self, reference: dict[str, Any], namespace: str) -> list[Rule]:
         """The rules of the role that a binding names; none when it does not exist."""

@@ -7,6 +7,7 @@ Seats alone would not protect a server of one thread, where a request that never
 begins only a few requests in each turn of the event loop, and the other levels get theirs in between.
 """
 
+import functools
 import hashlib
 import math
 from collections import deque
@@ -16,7 +17,7 @@ from typing import Any
 
 Object = dict[str, Any]
 
-BEGUN_A_TURN_MAX = 16
+BEGUN_A_TURN_MAX = 4
 
 
 class Rejected(Exception):
@@ -112,6 +113,7 @@ class Seats:
         return sum(min(level.lendable, level.nominal - level.executing) for level in self.levels.values())
 
 
+@functools.lru_cache(1024)
 def _hand(flow: str, queues: int, size: int) -> list[int]:
     """`size` different queues, the same for a flow each time."""
     entropy, hand = int.from_bytes(hashlib.sha256(flow.encode()).digest()), list[int]()

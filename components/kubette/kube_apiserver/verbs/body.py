@@ -145,9 +145,12 @@ def check_containers(call: Call, document: Any) -> None:
 
 def _may_be_deep(document: Any) -> bool:
     """Asks the encoder, which is many times faster than a walk: whether it ends in this document when it begins far down."""
-    for _ in range(_ENCODER_DEPTH_MAX - FREE_DEPTH_MAX):
-        document = [document]
     try:
+        text = codec.encode(document)
+        if text.count(b"{") - text.count(b"{}") + text.count(b"[") < FREE_DEPTH_MAX:
+            return False  # most have not even so many brackets
+        for _ in range(_ENCODER_DEPTH_MAX - FREE_DEPTH_MAX):
+            document = [document]
         codec.encode(document)
     except TypeError:
         return True

@@ -29,6 +29,9 @@ class Objects:
         found = [o for o in self.objects if o["kind"].lower() == kind]
         return [o for o in found if not namespace or o["metadata"].get("namespace") == namespace]
 
+    async def version(self, group: str, resource: str) -> int:
+        return hash(str(await self.list(group, resource)))
+
     async def change(
         self, group: str, resource: str, namespace: str, name: str, change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]
     ) -> None:
@@ -159,3 +162,11 @@ async def test_a_node_reads_only_the_secrets_of_its_own_pods() -> None:
 def test_every_verb_of_the_table_is_a_verb() -> None:
     verbs = {verb for o in default_roles.load() for rule in o.get("rules") or () for verb in rule["verbs"]}
     assert all(verb == verb.lower() for verb in verbs), sorted(verbs)
+
+
+async def test_a_binding_that_is_taken_away_counts_no_more() -> None:
+    stored = Objects(*default_roles.load())
+    rbac, asked = Rbac(stored), AuthzAttributes(UserInfo("system:kube-scheduler"), "list", "", "v1", "pods", "", "", "", "", True)
+    assert (await rbac.authorize(asked)).allowed
+    stored.objects = [one for one in stored.objects if (one["kind"], one["metadata"]["name"]) != ("ClusterRoleBinding", "system:kube-scheduler")]
+    assert not (await rbac.authorize(asked)).allowed

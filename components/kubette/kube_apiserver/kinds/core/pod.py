@@ -123,6 +123,11 @@ class PodStrategy(Strategy):
             return errors + (container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else [])
         return super().validate_update(obj, old, subresource)
 
+    def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
+        # Most updates of a pod are of its labels or finalizers, and its spec is the dearest of all to validate.
+        is_as_it_was = obj.get("spec") == old.get("spec") and meta.annotations(obj) == meta.annotations(old)
+        return [] if is_as_it_was else super().validate_change(obj, old)
+
     def validate_transition(self, obj: Object, old: Object) -> list[FieldError]:
         new_spec, old_spec = obj.get("spec") or {}, old.get("spec") or {}
         if new_spec == old_spec:
