@@ -9,7 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
+pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd")]
 
 TITLES = (
     *("put, one client, p50", "puts, 100 clients, 2 connections", "linearizable gets, 100 clients, 100 connections"),
@@ -33,6 +33,12 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
         assert number.fullmatch(ours), f"{title}: {done.stdout}"
         assert number.fullmatch(real), f"{title}: {done.stdout}"
     assert re.search(r"The busiest load process used [\d.]+ of a core", done.stdout), done.stdout
+
+
+@pytest.mark.long
+def test_bench_processes_prints_one_beside_several() -> None:
+    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "processes", "--quick"], capture_output=True, text=True, timeout=500)
+    assert re.search(r"pods: patch, 32 clients +(\| [\d,.]+ 1/s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
 
 
 @pytest.mark.long

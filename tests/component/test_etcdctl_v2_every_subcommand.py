@@ -23,7 +23,7 @@ from harness.golden import PREFIXES, masked, said
 from harness.ports import free_port, free_ports
 from harness.terminal import Terminal
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
+pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 
 FORMATS = ("simple", "extended", "json")
 

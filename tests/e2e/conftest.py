@@ -1,7 +1,7 @@
 """Two clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way", one after the other.
 
 - A test that takes `cluster` (or `kubectl`, a namespace of its own there) runs in both styles; `style` says in which.
-  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; with `any_style` the second runs with --long only.
+  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; in a file with both, the second is marked `more`, and with `any_style` `long`.
   Each test leaves the cluster as it found it.
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster` in a module fixture and removes it there.
 - When a test fails its report ends with the state of the clusters.
@@ -20,6 +20,7 @@ import pytest
 from harness import isolation, judges
 from harness.cluster import Cluster
 from harness.course_rows import STYLES
+from harness.course_table import STYLE
 from harness.kubectl import Kubectl
 
 HERE = Path(__file__).parent
@@ -27,9 +28,18 @@ RUNNING = pytest.StashKey[list[Cluster]]()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    for item in items:
-        if HERE in item.path.parents:
-            item.add_marker(pytest.mark.e2e)
+    styles = {item: style_of(item.nodeid) for item in items if HERE in item.path.parents}
+    in_the_first = {item.path for item, style in styles.items() if style == STYLES[0]}
+    for item, style in styles.items():
+        item.add_marker(pytest.mark.e2e)
+        # All of the file's in that style, since they may be one story.
+        if style in STYLES[1:] and item.path in in_the_first:
+            item.add_marker(pytest.mark.more)
+
+
+def style_of(nodeid: str) -> str:
+    found = STYLE.search(nodeid)
+    return found[1] if found else ""
 
 
 def pytest_configure(config: pytest.Config) -> None:

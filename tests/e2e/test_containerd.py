@@ -15,7 +15,7 @@ from harness.eventually import eventually
 from harness.kubectl import Kubectl
 from harness.ports import free_port
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp")]
+pytestmark = [pytest.mark.more, pytest.mark.root, pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp")]
 
 
 @pytest.fixture(scope="module")

@@ -53,7 +53,9 @@ def session() -> Iterator[Session]:
 
 
 @pytest.mark.timeout(1800)  # a document brings up several clusters
-@pytest.mark.parametrize("document", sorted((one for one in documents() if steps(one)), key=lambda one: (one in LAST, one)))
+@pytest.mark.parametrize(
+    "document", [*(pytest.param(one, marks=pytest.mark.more) for one in sorted(documents()) if steps(one) and one not in LAST), *LAST]
+)
 def test_every_command_of_the_document_works(session: Session, document: str) -> None:
     if document == LAST[0]:  # it begins with a cluster that was never there
         session.run("kubette down --purge")

@@ -16,6 +16,7 @@ from kubette.cli.lab.exercise import STYLES, Exercise
 
 EXERCISES = library.load()
 AT_THE_END = ("etcd-restore", "etcd-lost")  # the clients of a cluster that went back in time need a while to notice
+SAMPLES = ("uncordon", "apiserver-etcd-port", "quota")
 STEP_TIMEOUT_S = 300.0  # a situation may need a reboot, and a solution is waited for by `kubette lab` itself
 
 
@@ -25,7 +26,7 @@ def _runs_in(one: Exercise, style: str) -> bool:
 
 
 CASES = [
-    pytest.param(style, name, id=f"{name}-{style}")
+    pytest.param(style, name, id=f"{name}-{style}", marks=() if name in SAMPLES else pytest.mark.more)
     for style in STYLES
     for name in sorted(EXERCISES, key=lambda name: (name in AT_THE_END, name))
     if _runs_in(EXERCISES[name], style)

@@ -12,7 +12,7 @@ from harness import apiserver, control_plane
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
-pytestmark = pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+pytestmark = [pytest.mark.more, pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")]
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
 REFUSALS = r"is forbidden: User|could not find the requested resource|unable to decode|proto: |Recovered from a panic|Traceback"

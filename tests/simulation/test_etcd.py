@@ -15,7 +15,7 @@ BLOCKS = 20  # for as many processes as there are
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("block", range(BLOCKS))
+@pytest.mark.parametrize("block", [0, 1, *(pytest.param(block, marks=pytest.mark.more) for block in range(2, BLOCKS))])
 def test_no_schedule_breaks_an_invariant(block: int) -> None:
     size = SCHEDULES // BLOCKS
     for seed in range(block * size, (block + 1) * size):

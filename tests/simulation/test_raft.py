@@ -8,7 +8,7 @@ SCHEDULES = 2000  # what CI runs; scripts/simulate --raft runs more, and replays
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("block", range(4))
+@pytest.mark.parametrize("block", [0, *(pytest.param(block, marks=pytest.mark.more) for block in range(1, 4))])
 def test_no_schedule_breaks_an_invariant(block: int) -> None:
     size = SCHEDULES // 4
     for seed in range(block * size, (block + 1) * size):

@@ -9,7 +9,7 @@ from harness import real_etcdctl, restoring
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
-pytestmark = pytest.mark.needs("etcdctl")
+pytestmark = [pytest.mark.more, pytest.mark.needs("etcdctl")]
 
 ETCD = "etcd-server"
 PKI = "/etc/kubernetes/pki/etcd"

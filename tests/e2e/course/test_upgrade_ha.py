@@ -12,6 +12,8 @@ from harness.eventually import eventually
 from harness.register import Register
 from harness.writer import Writer
 
+pytestmark = pytest.mark.more
+
 CONTROL_PLANES = ("controlplane", "controlplane02", "controlplane03")
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 LIST = "/etc/apt/sources.list.d/kubernetes.list"
