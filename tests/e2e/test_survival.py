@@ -85,8 +85,8 @@ def test_a_killed_process_comes_back_and_nothing_else_restarts(style: str, clust
     if not machine:
         machine = pods.in_namespace("kube-system").jsonpath("{.items[0].spec.nodeName}", "pods", "-l", "k8s-app=kube-dns")
     before = restarts(pods)
-    old = pid(cluster, machine, program)
-    assert old, f"no {program} on {machine}"
+    # A leader that lost its lease in the test before is no pod in one style, and may be waiting for its restart.
+    old = eventually(lambda: pid(cluster, machine, program), what=f"a {program} on {machine}")
     with Writer(cluster.kubeconfig, re.sub(r"[^a-z]", "", f"{program}{machine}")) as writer:
         cluster.on(machine, "kill", "-9", str(old))
         eventually(lambda: pid(cluster, machine, program), lambda new: new not in (0, old), what=f"a new {program}")

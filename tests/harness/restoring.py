@@ -52,7 +52,8 @@ def story(cluster: Cluster, folder: Path) -> None:
     assert (refused.returncode, refused.stdout.endswith("aborted: nothing was changed\n")) == (1, True), refused.stdout
     assert "configmap/later" in kubectl("get", "configmap", "later", "-o", "name")
     bad = folder / "bad.db"
-    bad.write_bytes(file.read_bytes()[:-1] + b"x")
+    good = file.read_bytes()
+    bad.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
     assert "expected sha256 [" in cluster.run("restore", str(bad), "--yes").stderr
 
     # Killed half way, with etcd stopped everywhere, and finished by typing it again.
