@@ -42,15 +42,15 @@ async def _create(api: Client, resource: resources.Resource, bodies: Iterator[Ob
 async def _schedule(api: Client, pods: int) -> float:
     """Seconds until all are bound."""
     version = (await api.list(resources.PODS, limit=1))["metadata"]["resourceVersion"]
-    bound = api.watch(resources.PODS, resource_version=version, field_selector="spec.nodeName!=", bookmarks=False)
-    async with asyncio.timeout(TIMEOUT_S), bound, asyncio.TaskGroup() as group:
+    async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as group:
         began = time.monotonic()
         group.create_task(_create(api, resources.PODS, iter([POD] * pods)))
-        async for kind, _ in bound:
-            pods -= kind == "ADDED"
-            if not pods:
-                return time.monotonic() - began
-    raise SystemExit(f"the watch ended with {pods} pods still to be bound")
+        while True:  # the real server ends a watch that falls behind for a moment
+            async with api.watch(resources.PODS, resource_version=version, field_selector="spec.nodeName!=", bookmarks=False) as bound:
+                async for kind, pod in bound:
+                    pods, version = pods - (kind == "ADDED"), pod["metadata"]["resourceVersion"]
+                    if not pods:
+                        return time.monotonic() - began
 
 
 async def _deciding_s(scheduler: Client) -> float:

@@ -8,6 +8,7 @@
 """
 
 import asyncio
+import gc
 import os
 import signal
 import sys
@@ -18,6 +19,8 @@ from kubette.component_base import flags, logs, version
 from kubette.stdx import cluster_time
 
 log = logs.logger(__name__)
+
+NEW_OBJECTS_BETWEEN_COLLECTIONS = 10_000
 
 
 class StartupError(Exception):
@@ -32,6 +35,11 @@ def set_title(program: str, argv: Sequence[str]) -> None:
     if os.path.basename(shown[0]) == program and shown[1:] == list(argv):
         return  # warm-started: whoever forked us has seen to it
     process_title.set_command_line([program, *argv], os.environ, program)
+
+
+def collect_seldom() -> None:
+    """For a program that holds the objects of a cluster. At Python's 700 the collector walks over all of them again and again while they become more."""
+    gc.set_threshold(NEW_OBJECTS_BETWEEN_COLLECTIONS)
 
 
 def run(

@@ -50,6 +50,7 @@ class Core:
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
     auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)
+    requests_under_way: int = 0  # with those that wait for a seat, without the long-running ones
 
     _protobuf: Decoder | None = None
 

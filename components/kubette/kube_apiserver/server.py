@@ -150,11 +150,14 @@ class Server:
             finally:
                 self._long_running.leave(user.name)
         deadline_s = self._deadline_of(request.query)
+        core.requests_under_way += 1
         try:
             async with asyncio.timeout(deadline_s), self._seat(request, attrs, deadline_s):
                 return await self._authorized(request, info, attrs, audit_id, warnings)
         except TimeoutError:
             raise status.timeout("request did not complete within requested timeout - context deadline exceeded") from None
+        finally:
+            core.requests_under_way -= 1
 
     @contextlib.asynccontextmanager
     async def _seat(self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None) -> AsyncIterator[None]:

@@ -8,6 +8,7 @@ from kubette.kube_scheduler import app, config
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    run.collect_seldom()
     return run.run(config.flag_set(), argv, app.serve)
 
 

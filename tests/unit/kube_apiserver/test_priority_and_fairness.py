@@ -12,7 +12,7 @@ from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.flow_control import controller
 from kubette.kube_apiserver.flow_control.gate import Gate
-from kubette.kube_apiserver.flow_control.seats import BEGUN_A_TURN_MAX, Rejected, Seats
+from kubette.kube_apiserver.flow_control.seats import BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED, Rejected, Seats
 
 API = "/apis/flowcontrol.apiserver.k8s.io/v1"
 LEASE = {"verb": "update", "group": "coordination.k8s.io", "resource": "leases"}
@@ -68,8 +68,20 @@ def test_a_greedy_flow_fills_only_its_own_queues_and_a_modest_one_passes_it():
     with pytest.raises(Rejected, match="queue-full"):
         level.enqueue("greedy", "greedy")
     level.enqueue("modest", "modest")
-    first, second = list(made.next_turn()), list(made.next_turn())
-    assert (len(first), (first + second).index("modest")) == (BEGUN_A_TURN_MAX, 6)
+    assert list(made.next_turn()).index("modest") == 6
+
+
+def test_turns_are_short_while_another_level_has_work():
+    made = seats(600)
+    flood, heartbeats = made.levels["workload-low"], made.levels["node-high"]
+    for _ in range(100):
+        flood.enqueue("flow", "ticket")
+    begun = [len(list(made.next_turn()))]
+    assert made.maybe_take(heartbeats)
+    begun.append(len(list(made.next_turn())))
+    made.release(heartbeats)
+    begun.append(len(list(made.next_turn())))
+    assert begun == [BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED, BEGUN_A_TURN_ALONE]
 
 
 @pytest.mark.parametrize("seed", range(5))

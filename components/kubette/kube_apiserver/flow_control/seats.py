@@ -4,7 +4,8 @@ Each priority level has its share of the server's seats, and borrows what others
 that its name deals it (shuffle sharding), and queues take turns: one greedy client fills its own hand only.
 
 Seats alone would not protect a server of one thread, where a request that never waits holds no seat while the next one arrives. So a level that has queues
-begins only a few requests in each turn of the event loop, and the other levels get theirs in between.
+begins only a few requests in each turn of the event loop, and the other levels get theirs in between. A request needs five turns or so, and longer turns
+do more for the same time: they are long while one level is alone, and short while another has work too.
 """
 
 import functools
@@ -17,7 +18,7 @@ from typing import Any
 
 Object = dict[str, Any]
 
-BEGUN_A_TURN_MAX = 4
+BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED = 16, 2
 
 
 class Rejected(Exception):
@@ -68,6 +69,7 @@ class Seats:
     def __init__(self, total: int) -> None:
         self._total = total
         self.levels: dict[str, Level] = {}
+        self._begun_max = BEGUN_A_TURN_ALONE
 
     def configure(self, configurations: Iterable[Object]) -> None:
         """Requests under way keep their seats; a level that is gone stays while some are."""
@@ -93,13 +95,15 @@ class Seats:
 
     def next_turn(self) -> Iterator[Any]:
         """The tickets that have a seat now."""
+        at_work = sum(1 for level in self.levels.values() if level.executing or level.queues)
+        self._begun_max = BEGUN_A_TURN_SHARED if at_work > 1 else BEGUN_A_TURN_ALONE
         for level in self.levels.values():
             level.begun = 0
             while level.queues and self._maybe_seat(level):
                 yield level.dequeue()
 
     def _maybe_seat(self, level: Level) -> bool:
-        if level.queuing is not None and level.begun >= BEGUN_A_TURN_MAX:
+        if level.queuing is not None and level.begun >= self._begun_max:
             return False
         # As upstream, a level without any share still works on one request at a time.
         if not level.is_exempt and level.executing >= max(level.nominal, 1) and (level.executing >= level.seats_max or self._spare() <= 0):

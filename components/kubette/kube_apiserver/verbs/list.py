@@ -115,7 +115,7 @@ async def _cached(call: Call, store: Store, selection: Selection, start: str, li
         page = await call.resource.read([items[name] for name in (names[:limit] if remaining > 0 else names)])
         return Page(page, revision, _relative(selection, page[-1]), remaining) if remaining > 0 else Page(page, revision)
     records: list[Record] = []
-    for found in await call.resource.read([items[name] for name in names]):
+    for found in selection.candidates(await call.resource.read([items[name] for name in names])):
         if selection.matches(found):
             if limit and len(records) == limit:
                 return Page(records, revision, _relative(selection, records[-1]))

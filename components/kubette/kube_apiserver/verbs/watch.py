@@ -30,6 +30,8 @@ from kubette.kube_apiserver.verbs.selection import Selection
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
 CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
+# A busy server lets changes collect for this long after each write to a watcher. Each is a system call, and wakes a client that competes for the core.
+COLLECT_S, BUSY_FROM_REQUESTS = 0.05, 16
 
 
 class Sink(Protocol):
@@ -171,6 +173,8 @@ class Watcher:
                 frames = [frame for event in events if (frame := self._frame(event)) is not None]
                 if frames:
                     await sink.send(frames)
+                    if self._call.core.requests_under_way >= BUSY_FROM_REQUESTS:
+                        await asyncio.sleep(COLLECT_S)
                 continue
             now = loop.time()
             if now >= deadline or self._call.resource not in self._call.core.resources:

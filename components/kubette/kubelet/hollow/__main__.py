@@ -1,5 +1,7 @@
 """`hollow-nodes`: flags and the run loop, nothing else."""
 
+import contextlib
+import os
 import sys
 from collections.abc import Sequence
 
@@ -20,6 +22,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     flags.string("tls-private-key-file", help="File containing the x509 private key matching --tls-cert-file.")
     flags.string("client-ca-file", help="A client certificate signed by one of these authorities is an identity.")
     flags.int("v", 0, "number for the log level verbosity", "v")
+    run.collect_seldom()
+    # Nodes are other computers: an answer that wakes them must not take the core from the API server that is sending it.
+    with contextlib.suppress(OSError):
+        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     return run.run(flags, argv, app.serve)
 
 
