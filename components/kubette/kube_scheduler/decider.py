@@ -13,7 +13,7 @@ from kubette.component_base import logs
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.extenders import Extender
-from kubette.kube_scheduler.framework import FitError, Profile, Rejection, SchedulingError, Snapshot, Storage, remaining
+from kubette.kube_scheduler.framework import FitError, Profile, Rejection, SchedulingError, Snapshot, Storage, drawn, remaining
 from kubette.kube_scheduler.node_info import NodeInfo, Object, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
@@ -87,14 +87,18 @@ class Decider:
     def extenders_of(self, pod: Object, verb: str) -> list[Extender]:
         return [one for one in self._extenders if one.is_asked(pod, verb)]
 
-    async def filter(self, policy: Policy, pod: Object) -> tuple[list[NodeInfo], dict[str, Rejection]]:
-        """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
+    def _refused_by_plugins(self, policy: Policy, pod: Object) -> dict[str, Rejection]:
         profile, snapshot = self.profile(policy), self.snapshot()
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
             refused = profile.rejections(pod, snapshot, snapshot.nodes)
         if has_guests:
             # Who was promised a place may not come after all: what fits beside them must fit without them too (an affinity may have counted on them).
             refused = profile.rejections(pod, snapshot, snapshot.nodes) | refused
+        return refused
+
+    async def filter(self, policy: Policy, pod: Object) -> tuple[list[NodeInfo], dict[str, Rejection]]:
+        """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
+        refused, snapshot = self._refused_by_plugins(policy, pod), self.snapshot()
         for extender in self.extenders_of(pod, "filterVerb"):
             refused |= await _answer(extender.filter(pod, remaining(snapshot, refused)), extender.is_ignorable, {})
             snapshot = Snapshot([node for node in snapshot.nodes if self.cache.node(node.name) is node])
@@ -106,8 +110,10 @@ class Decider:
 
     async def choose(self, policy: Policy, pod: Object) -> str:
         """Raises FitError and SchedulingError."""
-        fitting, _ = await self.filter(policy, pod)
         promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
+        if promised is None and policy.percentage_to_score >= 100 and not self._extenders:
+            return self.profile(policy).winner(pod, self.snapshot(), self._refused_by_plugins(policy, pod), self._rng.random()).name
+        fitting, _ = await self.filter(policy, pod)
         if promised is not None and promised in fitting:
             return promised.name
         if len(fitting) == 1:
@@ -118,8 +124,7 @@ class Decider:
         totals = self.profile(policy).totals(pod, snapshot, fitting)
         for scores in (await self.extenders_scores(pod, fitting)).values():
             totals = [total + score for total, score in zip(totals, scores, strict=True)]
-        best = max(totals)
-        return self._rng.choice([node for node, total in zip(fitting, totals, strict=True) if total == best]).name
+        return drawn(fitting, totals, self._rng.random()).name
 
     async def make_room(self, policy: Policy, pod: Object, failure: FitError) -> preemption.Candidate | None:
         """Who would have to go; if nobody can, `failure` is told why. Raises SchedulingError."""

@@ -170,6 +170,18 @@ class Profile:
         scores = self.scores(pod, snapshot, nodes).values()
         return [sum(each[index] for each in scores) for index in range(len(nodes))]
 
+    def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
+        """The best of the nodes that were not refused; a single one is not scored. Raises FitError when there is none."""
+        nodes = remaining(snapshot, refused)
+        return nodes[0] if len(nodes) == 1 else drawn(nodes, self.totals(pod, snapshot, nodes), lot)
+
+
+def drawn(nodes: Sequence[NodeInfo], totals: Sequence[int], lot: float) -> NodeInfo:
+    """The node with the highest total; `lot`, from 0 to below 1, decides between equals."""
+    highest = max(totals)
+    best = [node for node, total in zip(nodes, totals, strict=True) if total == highest]
+    return best[int(lot * len(best))]
+
 
 def remaining(snapshot: Snapshot, rejections: dict[str, Rejection]) -> list[NodeInfo]:
     """The nodes that were not refused. Raises FitError when there is none."""

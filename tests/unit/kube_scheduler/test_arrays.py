@@ -25,7 +25,10 @@ def answers(profile: Profile, pod: dict[str, Any], snapshot: Snapshot) -> Any:
         nodes = profile.feasible(pod, snapshot)
     except FitError as failure:
         return failure.rejections, preemption.preempt(profile, pod, snapshot, failure, [])
-    return profile.rejections(pod, snapshot, snapshot.nodes), profile.scores(pod, snapshot, nodes), profile.totals(pod, snapshot, nodes)
+    refused, totals = profile.rejections(pod, snapshot, snapshot.nodes), profile.totals(pod, snapshot, nodes)
+    best = {node.name for node, total in zip(nodes, totals, strict=True) if total == max(totals)}
+    assert {profile.winner(pod, snapshot, refused, (place + 0.5) / len(best)).name for place in range(len(best))} == best
+    return refused, profile.scores(pod, snapshot, nodes), totals
 
 
 def siblings(pod: dict[str, Any]) -> selectors.Selector:

@@ -9,7 +9,7 @@ import numpy as np
 from kubette.kube_scheduler.arrays import placement, resources, topology
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
-from kubette.kube_scheduler.framework import SKIP, Plugin, Profile, Rejection, Snapshot, refused_everywhere, scores_of
+from kubette.kube_scheduler.framework import SKIP, FitError, Plugin, Profile, Rejection, Snapshot, refused_everywhere, scores_of
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 _FILTERS: dict[str, Callable[[Any, Cycle], Refusals]] = {
@@ -54,19 +54,36 @@ class ArrayProfile(Profile):
         return found
 
     def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
-        return {name: scores.tolist() for name, scores in self._weighted(pod, snapshot, nodes)}
+        return {name: scores.tolist() for name, scores in self._weighted(pod, snapshot, self.table.rows_of(nodes))}
 
     def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
-        totals: list[int] = sum((scores for _, scores in self._weighted(pod, snapshot, nodes)), np.zeros(len(nodes), np.int64)).tolist()
+        totals: list[int] = self._totals(pod, snapshot, self.table.rows_of(nodes)).tolist()
         return totals
 
-    def _weighted(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Iterator[tuple[str, Array]]:
-        cycle, rows = Cycle(pod, snapshot, self.table), self.table.rows_of(nodes)
+    def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
+        """Without a list of the nodes that fit: to walk over thousands of them takes longer than all the arithmetic."""
+        table, fits = self.table, self.table.everywhere(True)
+        fits[[table.rows[name] for name in refused]] = False
+        (rows,) = fits.nonzero()
+        if not len(rows):
+            raise FitError(len(snapshot.nodes), refused)
+        if len(rows) > 1:
+            totals = self._totals(pod, snapshot, rows)
+            rows = rows[totals == totals.max()]
+        return table.nodes[int(rows[int(lot * len(rows))])]
+
+    def _totals(self, pod: Object, snapshot: Snapshot, rows: Array) -> Array:
+        return sum((scores for _, scores in self._weighted(pod, snapshot, rows)), np.zeros(len(rows), np.int64))
+
+    def _weighted(self, pod: Object, snapshot: Snapshot, rows: Array) -> Iterator[tuple[str, Array]]:
+        cycle = Cycle(pod, snapshot, self.table)
         for plugin, weight in self.scorers:
             if at_once := _SCORERS.get(plugin.name):
                 if (scores := at_once(plugin, cycle, rows)) is not None:
                     yield plugin.name, scores * weight
-            elif (by_name := scores_of(plugin, pod, snapshot, nodes)) is not None:
+                continue
+            nodes = [self.table.nodes[row] for row in rows.tolist()]
+            if (by_name := scores_of(plugin, pod, snapshot, nodes)) is not None:
                 yield plugin.name, np.array([by_name[node.name] for node in nodes]) * weight
 
 
