@@ -32,6 +32,8 @@ class Runnable(Protocol):
 async def serve(options: Any) -> None:
     """The whole life of the process."""
     chosen = config.validate(options)
+    for entry in chosen:
+        _maker(entry)  # imported while it waits for the API server or the lease, not when the cluster waits for it
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
         await run_controllers(options, chosen, client, registry, features)
@@ -47,7 +49,7 @@ async def run_controllers(
         client_of = await _clients(stack, options, client)
         async with Scope() as scope:
             context = Context(options, client, InformerFactory(client), client_of, scope, registry, features)
-            runnables = [(entry, _make(entry, context)) for entry in chosen]
+            runnables = [(entry, _maker(entry)(context)) for entry in chosen]
             context.informers.start(scope)
             for entry, runnable in runnables:
                 log.v(1, "Starting controller", controller=entry.name)
@@ -55,10 +57,10 @@ async def run_controllers(
             await scope.wait()
 
 
-def _make(entry: controllers.Entry, context: Context) -> Runnable:
+def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:
     module, _, name = entry.target.partition(":")
-    made: Runnable = getattr(importlib.import_module(module), name)(context)
-    return made
+    maker: Callable[[Context], Runnable] = getattr(importlib.import_module(module), name)
+    return maker
 
 
 async def _clients(stack: contextlib.AsyncExitStack, options: Any, client: Client) -> Callable[[str], Client]:
