@@ -21,7 +21,9 @@ from kubette.client.rest import Client
 Object = dict[str, Any]
 
 NODE = "node01"
-SPEC = {"nodeName": NODE, "containers": [{"name": "main", "image": "busybox", "command": ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]}]}
+COMMAND = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]
+# With a pull for each pod, many at once would measure registryPullQPS and its back-off.
+SPEC = {"nodeName": NODE, "containers": [{"name": "main", "image": "busybox", "imagePullPolicy": "IfNotPresent", "command": COMMAND}]}
 NODE_PROGRAMS = ("kubelet", "containerd")  # its shims too
 
 

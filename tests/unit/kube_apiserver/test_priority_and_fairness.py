@@ -68,7 +68,7 @@ def test_a_greedy_flow_fills_only_its_own_queues_and_a_modest_one_passes_it():
     with pytest.raises(Rejected, match="queue-full"):
         level.enqueue("greedy", "greedy")
     level.enqueue("modest", "modest")
-    assert list(made.next_turn()).index("modest") == 6
+    assert [*made.next_turn(), *made.next_turn()].index("modest") == 6
 
 
 def test_turns_are_short_while_another_level_has_work():

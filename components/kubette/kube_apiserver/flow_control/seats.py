@@ -18,7 +18,7 @@ from typing import Any
 
 Object = dict[str, Any]
 
-BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED = 16, 2
+BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED = 4, 2
 
 
 class Rejected(Exception):
