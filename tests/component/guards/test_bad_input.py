@@ -6,6 +6,7 @@ import gzip
 import json
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -109,6 +110,28 @@ def test_a_json_patch_is_bounded_in_steps_and_in_what_it_copies(api: Guarded) ->
     ]  # 8 MB: a server without the guard survives it
     patches = [[{"op": "test", "path": "/data/a", "value": "b"}] * 10_001, doubling, [{"op": "test", "path": "/no/such", "value": 1}]]
     assert [api("PATCH", KEPT, patch, content_type=JSON_PATCH).status for patch in patches] == [413, 422, 422]
+
+
+def peak_mib(pid: int) -> float:
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
+
+
+def test_what_would_grow_to_a_hundred_mebibytes_and_more_leaves_the_server_small(api: Guarded) -> None:
+    if api.is_real:
+        pytest.skip("the heap of Go's server comes and goes by more than that")
+    pid = api.server.process.pid
+    Path(f"/proc/{pid}/clear_refs").write_text("5")  # the peak is counted from here
+    before = peak_mib(pid)
+    with api.connection() as connection, contextlib.suppress(OSError):
+        connection.sendall(b"POST %b HTTP/1.1\r\n%bTransfer-Encoding: chunked\r\n\r\n" % (MAPS.encode(), HEAD))
+        for _ in range(100):
+            connection.sendall(b"%x\r\n%b\r\n" % (MIB, b" " * MIB))
+    assert api("POST", MAPS, gzip.compress(b" " * 100 * MIB, 1), headers=[("Content-Encoding", "gzip")]).status == 400
+    laughs = LAUGHS + f"a7: [{', '.join(['*a6'] * 100)}]\n"
+    assert api("POST", MAPS, f"metadata: {{name: new}}\n{laughs}".encode(), content_type=YAML).status == 400
+    doubling = [{"op": "add", "path": "/x", "value": ["x" * 1000]}, *[{"op": "copy", "from": "/x", "path": "/x/-"}] * 17]
+    assert api("PATCH", KEPT, doubling, content_type=JSON_PATCH).status == 422
+    assert peak_mib(pid) - before < 50
 
 
 def test_a_patch_does_not_change_who_an_object_is(api: Guarded) -> None:

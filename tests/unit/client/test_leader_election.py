@@ -91,3 +91,19 @@ async def test_a_candidate_takes_a_dead_leaders_lease_when_it_runs_out_not_a_ret
     server.lease = {"metadata": {"name": "kcm", "resourceVersion": "1"}, "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 0.05}}
     async with _leader(server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)):
         assert server.lease["spec"]["holderIdentity"] == "me"
+
+
+async def test_a_standby_looks_at_the_lease_about_once_a_retry_period(monkeypatch) -> None:
+    """Upstream's waits up to 2.2 periods, and a lease's time counts from the look that found it renewed."""
+    server, pauses = ApiServer(), []
+    server.lease = {"metadata": {"name": "kcm", "resourceVersion": "1"}, "spec": {"holderIdentity": "other", "leaseDurationSeconds": 86400}}
+
+    async def pause(seconds: float) -> None:
+        pauses.append(seconds)
+        if len(pauses) == 50:
+            server.lease["spec"] = {"holderIdentity": ""}
+            monkeypatch.undo()
+
+    monkeypatch.setattr(asyncio, "sleep", pause)
+    async with _leader(server, Config("kcm", "me", retry_period_s=2)):
+        assert 2 <= min(pauses) < max(pauses) <= 2.2
