@@ -3,8 +3,10 @@
 Run by root, who makes the user. Where an ordinary user runs the tests, all the others here say the same.
 """
 
+import dataclasses
 import fcntl
 import json
+import os
 import shutil
 import subprocess
 import urllib.request
@@ -25,6 +27,13 @@ USER = "kubette-e2e"
 CHECKOUT = Path(__file__).parents[2]
 PARTS = ("components", "manifests", "scripts", "systemd", "pyproject.toml", "README.md", "LICENSE")
 INSTALL_TIMEOUT_S = 600.0
+USERS_TEST = """
+def test_it(kubette_cluster, chaos):
+    cluster = kubette_cluster(workers=0)
+    with chaos.kill("etcd", leader=True):
+        pass
+    assert cluster.get("namespace", "default")["status"]["phase"] == "Active"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -213,6 +222,30 @@ def test_all_machines_are_rebooted(mine: Cluster) -> None:
     assert objects() == before
     assert (mine("chaos", "list"), mine.on("node02", "cat", "/etc/hostname")) == ("No faults in force.\n", "node02\n")
     mine.kubectl("rollout", "status", "deployment/web", "--timeout=60s", timeout_s=70)
+
+
+def test_the_past_a_copy_and_the_clock_need_no_rights(mine: Cluster) -> None:
+    mine.kubectl("create", "configmap", "mood", "--from-literal=today=fine")
+    before = mine.kubectl.jsonpath("{.metadata.resourceVersion}", "configmap", "mood")
+    mine("fork", "copy", timeout_s=300)
+    copy = dataclasses.replace(mine, name="copy")
+    try:
+        copy.kubectl("delete", "configmap", "mood")
+        assert copy("at", before, "get", "configmap", "mood", "-o", "jsonpath={.data.today}") == "fine"
+        assert "+5m" in copy("clock", "+5m")
+    finally:
+        copy("down", "--purge")
+    mine.kubectl("config", "use-context", f"kubette-{mine.name}")
+    assert mine.kubectl.jsonpath("{.data.today}", "configmap", "mood") == "fine"
+
+
+def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None:
+    python = str(Path(mine.program).with_name("python"))
+    subprocess.run([*isolation.outside(), *mine.as_user, python, "-m", "pip", "install", "--quiet", "pytest"], check=True, timeout=INSTALL_TIMEOUT_S)
+    (home / "test_mine.py").write_text(USERS_TEST)
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    done = subprocess.run([*mine.as_user, python, "-m", "pytest", "-q", "test_mine.py"], env=environment, capture_output=True, text=True, check=False)
+    assert "1 passed" in done.stdout, done.stdout + done.stderr
 
 
 def test_down_leaves_nothing(mine: Cluster) -> None:
