@@ -181,6 +181,22 @@ def test_a_deletion_at_the_compacted_revision_is_not_in_the_hash() -> None:
     assert store.hash_kv() == Store().hash_kv()
 
 
+def test_a_hash_that_is_worked_out_later_is_of_the_moment_when_it_was_asked_for() -> None:
+    store = Store()
+
+    def put(value: bytes) -> None:
+        transaction = store.begin()
+        transaction.put(b"a", value)
+        transaction.end()
+
+    put(b"1")
+    put(b"2")
+    then, later = store.hash_kv(), store.hashing()
+    put(b"3")
+    store.compact(store.current)
+    assert later() == then != store.hash_kv()
+
+
 def test_delete_then_create_starts_at_version_one() -> None:
     store = Store()
     for operation in ("put", "put", "delete", "put"):

@@ -6,7 +6,7 @@ the key alone, as in etcd's files. The whole store is in memory; what makes it d
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -236,24 +236,28 @@ class Store:
 
     def hash_kv(self, main: int = 0) -> int:
         """The checksum of everything up to revision `main` (0: now), defined as upstream's HashKV so that members can be compared."""
+        return self.hashing(main)()
+
+    def hashing(self, main: int = 0) -> Callable[[], int]:
+        """`hash_kv` as of now, for another thread to work out: it takes seconds in a large store. Raises CompactedError, FutureRevisionError."""
         self.check_revision(main)
-        if 0 < main < self.compacted:
-            raise CompactedError
-        until = revision.end_of(main or self.current)
+        until, compacted = revision.end_of(main or self.current), self.compacted
         # What a compaction is about to remove does not count: only some of the members may have done so already.
-        compacted = revision.end_of(max(0, self.compacted))
-        kept = {seen for known in self._index.values() if (seen := key_index.get(known, until))} if self.compacted > 0 else set()
-        crc: int = google_crc32c.value(b"key")
-        for key, record in self.items():
-            at, deletes = revision.from_key(key)
-            if at >= until:
-                break
-            if kept and at < compacted and at not in kept:
-                continue
-            if deletes and revision.main_of(at) == self.compacted:
-                continue  # a deletion that was compacted at its very revision: members of older releases have dropped it
-            crc = google_crc32c.extend(google_crc32c.extend(crc, key), record)
-        return crc
+        compacted_until = revision.end_of(max(0, compacted))
+        kept = {seen for known in self._index.values() if (seen := key_index.get(known, until))} if compacted > 0 else set()
+        order, records, tombstones = self.capture()
+
+        def checksum() -> int:
+            crc: int = google_crc32c.value(b"key")
+            for at in order[: bisect_left(order, until)]:
+                if kept and at < compacted_until and at not in kept:
+                    continue
+                if (deletes := at in tombstones) and revision.main_of(at) == compacted:
+                    continue  # a deletion that was compacted at its very revision: members of older releases have dropped it
+                crc = google_crc32c.extend(google_crc32c.extend(crc, revision.to_key(at, deletes)), records[at])
+            return crc
+
+        return checksum
 
     def items(self) -> Iterator[tuple[bytes, bytes]]:
         """Bucket keys and records, ascending: the content of etcd's `key` bucket."""

@@ -66,9 +66,10 @@ class Checker:
         self._context = context
         self._latest_checked = 0
 
-    def _own(self, revision: int = 0) -> KeysHash:
+    async def _own(self, revision: int = 0) -> KeysHash:
         store = self._server.state.store
-        return KeysHash(self._server.member_id, store.hash_kv(revision), revision or store.current, max(store.compacted, 0), store.current)
+        revisions = (revision or store.current, max(store.compacted, 0), store.current)  # before the store goes on
+        return KeysHash(self._server.member_id, await asyncio.to_thread(store.hashing(revision)), *revisions)
 
     async def _others(self, revision: int) -> list[KeysHash]:
         """Of the members that answer."""
@@ -99,7 +100,7 @@ class Checker:
         """Before anything is served. Raises StartupError."""
         name = f"{self._server.member_id:x}"
         log.info("starting initial corruption check", local_member_id=name)
-        own = self._own()
+        own = await self._own()
         others = await self._others(own.revision)
         differing = [each for each in others if each.compacted == own.compacted and each.hash != own.hash]
         for each in differing:
@@ -115,7 +116,7 @@ class Checker:
             await asyncio.sleep(interval_s)
             if not self._server.is_leader:
                 continue
-            own = self._own()
+            own = await self._own()
             others = await self._others(own.revision)
             try:
                 await self._server.linearizable()
@@ -135,7 +136,7 @@ class Checker:
             revision = self._server.state.store.compacted
             if not self._server.is_leader or revision <= self._latest_checked:
                 continue
-            own = self._own(revision)
+            own = await self._own(revision)
             others = await self._others(revision)
             members = len(self._server.state.membership.members)
             wrong = outvoted(own, others, members)

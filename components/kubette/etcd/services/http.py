@@ -1,5 +1,6 @@
 """HTTP/1.1 on the client and metrics ports: `/health`, `/livez`, `/readyz`, `/version`, `/metrics`; and the questions of other members."""
 
+import asyncio
 import json
 from urllib.parse import parse_qs
 
@@ -193,10 +194,10 @@ class Questions:
             await self._server.linearizable()
             return Response(body=b"true" if self._server.state.downgrade else b"false", headers=_TEXT)
         if path == "/members/hashkv":
-            return self._hash_kv(request)
+            return await self._hash_kv(request)
         return _versions(self._server, self._versions.own, self._versions.joining())
 
-    def _hash_kv(self, request: Request) -> Response:
+    async def _hash_kv(self, request: Request) -> Response:
         """As etcd's own members ask it: the revision in the body, errors as texts."""
         store, server = self._server.state.store, self._server
         known = f"{server.cluster_id:x}"
@@ -208,7 +209,8 @@ class Questions:
             return Response(400, b"error unmarshalling request\n")
         try:
             header = {"cluster_id": server.cluster_id, "member_id": server.member_id, "revision": store.current, "raft_term": server.term}
-            body = {"header": header, "hash": store.hash_kv(at), "compact_revision": store.compacted, "hash_revision": at or store.current}
+            body = {"header": header, "compact_revision": store.compacted, "hash_revision": at or store.current}
+            body["hash"] = await asyncio.to_thread(store.hashing(at))
         except CompactedError:
             return Response(400, b"mvcc: required revision has been compacted\n")
         except FutureRevisionError:

@@ -83,32 +83,26 @@ class Maintenance:
             state.high_water = state.size_in_use
         return bytes_field(1, self._server.header_now())
 
-    def hash(self, body: bytes) -> bytes:
+    async def hash(self, body: bytes) -> bytes:
         """Of the whole database, member-specific buckets left out (upstream's definition leaves out `meta`'s position)."""
         self._server.callers.check_admin()
-        crc = 0
+        header = bytes_field(1, self._server.header_now())
         with self._server.measures.timed("hash"):
-            for name, items in sorted(self._server.snapshots.backup().buckets().items()):
-                if name == b"meta":
-                    continue
-                crc = google_crc32c.extend(crc, name)
-                for key, value in items:
-                    crc = google_crc32c.extend(google_crc32c.extend(crc, key), value)
-        return bytes_field(1, self._server.header_now()) + int_field(2, crc)
+            return header + int_field(2, await asyncio.to_thread(_checksum, self._server.snapshots.backup()))
 
     async def hash_kv(self, body: bytes) -> bytes:
         self._server.callers.check_admin()
         at = pb.HashKVRequest.FromString(body).revision
         store = self._server.state.store
+        header, revisions = bytes_field(1, self._server.header_now()), int_field(3, store.compacted) + int_field(4, at or store.current)
         try:
             with self._server.measures.timed("hash_revision"):
-                crc = store.hash_kv(at)
+                crc = await asyncio.to_thread(store.hashing(at))
         except CompactedError:
             raise errors.error(errors.COMPACTED) from None
         except FutureRevisionError:
             raise errors.error(errors.FUTURE_REV) from None
-        parts = (bytes_field(1, self._server.header_now()), int_field(2, crc), int_field(3, store.compacted), int_field(4, at or store.current))
-        return b"".join(parts)
+        return header + int_field(2, crc) + revisions
 
     async def snapshot(self, call: MessageStream) -> None:
         """The database as a bbolt file, then its SHA-256 as the last 32 bytes."""
@@ -179,3 +173,14 @@ def _downgrade_target(known: str, asked: str) -> str:
     if (int(match[1]), int(match[2])) != (major, minor - 1):
         raise errors.error(errors.INVALID_DOWNGRADE_TARGET_VERSION)
     return f"{major}.{minor - 1}.0"
+
+
+def _checksum(image: snapshotter.Image) -> int:
+    crc = 0
+    for name, items in sorted(image.buckets().items()):
+        if name == b"meta":
+            continue
+        crc = google_crc32c.extend(crc, name)
+        for key, value in items:
+            crc = google_crc32c.extend(google_crc32c.extend(crc, key), value)
+    return crc
