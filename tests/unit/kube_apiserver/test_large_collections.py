@@ -60,6 +60,16 @@ async def test_selectors_find_what_they_name_also_where_it_is_not_written(api, q
     assert [pod["metadata"]["name"] for pod in (await api("GET", f"{CORE}/pods", query=query)).body["items"]] == names
 
 
+async def test_a_list_does_not_parse_what_cannot_match(api, monkeypatch):
+    for name in ("web", "db"):
+        await api("POST", f"{CORE}/configmaps", {"metadata": {"name": name, "labels": {"app": f"the-{name}"}}})
+    await api("GET", f"{CORE}/configmaps")
+    parsed, parse = [], Record.object
+    monkeypatch.setattr(Record, "object", lambda record: parsed.append(record.name) or parse(record))
+    await api("GET", f"{CORE}/configmaps", query={"labelSelector": "app=the-web"})
+    assert parsed == ["web"]
+
+
 async def test_a_value_that_json_spells_otherwise_is_found(api):
     event = {"metadata": {"name": "e"}, "involvedObject": {"namespace": "default"}, "reason": 'said "no"'}
     assert (await api("POST", f"{CORE}/events", event)).status == 201
