@@ -13,6 +13,7 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
 from kubette.kubeadm import dry_run
+from kubette.stdx import tasks
 
 _KINDS = {
     res.kind: res
@@ -71,9 +72,7 @@ async def ensure(client: Client, body: dict[str, Any]) -> None:
 
 async def ensure_all(client: Client, bodies: list[dict[str, Any]]) -> None:
     """All at once: none of them needs another to exist. A server that breaks off is asked again: done twice is done once."""
-    async with asyncio.TaskGroup() as group:
-        for body in bodies:
-            group.create_task(_answered(partial(ensure, client, body), _RETRY_TIMEOUT_S))
+    await tasks.together(_answered(partial(ensure, client, body), _RETRY_TIMEOUT_S) for body in bodies)
 
 
 async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TIMEOUT_S) -> T:
@@ -83,12 +82,9 @@ async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TI
     while True:
         try:
             return await work()
-        except* (*FAILURES, OSError, TimeoutError) as group:
-            failure = group.exceptions[0]
-            while isinstance(failure, BaseExceptionGroup):
-                failure = failure.exceptions[0]
+        except (*FAILURES, OSError, TimeoutError):
             if loop.time() > deadline:
-                raise failure from None
+                raise
         await asyncio.sleep(_RETRY_PAUSE_S)
 
 

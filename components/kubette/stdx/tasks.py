@@ -6,7 +6,7 @@ what they raise in a group, which no `except StartupError` would see.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any
 
 
@@ -76,6 +76,13 @@ class Scope:
             self._waiters -= 1
         assert self._failure is not None, "failed without a failure"
         raise self._failure
+
+
+async def together(works: Iterable[Awaitable[object]]) -> None:
+    """All at once, and none is broken off because another fails. When all have ended, the first failure is raised, as itself."""
+    for outcome in await asyncio.gather(*works, return_exceptions=True):
+        if isinstance(outcome, BaseException):
+            raise outcome
 
 
 async def guard(work: Callable[[], Awaitable[None]], report: Callable[[BaseException], None], pause_s: float = 1.0) -> None:

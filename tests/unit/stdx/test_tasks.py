@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, together
 
 
 async def fail():
@@ -56,3 +56,20 @@ async def test_independent_tasks_are_reported_one_by_one():
     async with Scope(seen.append) as scope:
         await asyncio.wait([scope.start(fail()), scope.start(fail())])
     assert [str(error) for error in seen] == ["broken", "broken"]
+
+
+async def test_together_lets_all_end_and_raises_the_first_failure_as_itself():
+    failed, ended = asyncio.Event(), []
+
+    async def fail():
+        failed.set()
+        raise KeyError("first")
+
+    async def outlast():
+        await failed.wait()
+        await asyncio.sleep(0)
+        ended.append(True)
+
+    with pytest.raises(KeyError, match="first"):
+        await together([outlast(), fail()])
+    assert ended

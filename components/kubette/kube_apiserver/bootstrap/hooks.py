@@ -1,7 +1,7 @@
 """Post-start hooks: each has upstream's name, runs once the server listens, is tried again until it succeeds, and is a health check till then."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,7 @@ from kubette.kube_apiserver.bootstrap.master_leases import REFRESH_S
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.healthz import Check
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, together
 
 log = logs.logger(__name__)
 
@@ -26,13 +26,6 @@ PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another se
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
 Hook = Callable[[], Awaitable[None]]
-
-
-async def _together(works: Iterable[Awaitable[None]]) -> None:
-    """All at once, so that etcd writes many with one sync. When all have ended, the first failure is raised."""
-    for outcome in await asyncio.gather(*works, return_exceptions=True):
-        if isinstance(outcome, BaseException):
-            raise outcome
 
 
 def _read(path: str) -> str:
@@ -118,14 +111,14 @@ class PostStart:
 
     async def _flow_control(self) -> None:
         group = "flowcontrol.apiserver.k8s.io"
-        await _together(self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels())
-        await _together(self._ensure(group, "flowschemas", one) for one in flow_control.flow_schemas())
+        await together(self._ensure(group, "prioritylevelconfigurations", one) for one in flow_control.priority_levels())
+        await together(self._ensure(group, "flowschemas", one) for one in flow_control.flow_schemas())
 
     async def _ensure(self, group: str, resource: str, wanted: dict[str, Any]) -> None:
         await self._loopback.ensure(group, resource, wanted)
 
     async def _rbac(self) -> None:
-        await _together(self._reconcile(wanted) for wanted in default_roles.load())
+        await together(self._reconcile(wanted) for wanted in default_roles.load())
 
     async def _reconcile(self, wanted: dict[str, Any]) -> None:
         """One default role or binding."""
@@ -141,7 +134,7 @@ class PostStart:
 
     async def _api_services(self) -> None:
         table = self._core.resources.table
-        await _together(self._api_service(group, version) for group in table.groups() for version in table.versions(group))
+        await together(self._api_service(group, version) for group in table.groups() for version in table.versions(group))
 
     async def _api_service(self, group: str, version: str) -> None:
         priority = kinds.GROUP_PRIORITY_MINIMUM.get(group, 16000)
