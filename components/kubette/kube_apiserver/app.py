@@ -19,11 +19,14 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver import admission_plugins, compactor, config, identity, request_metrics, serving_cert
+from kubette.kube_apiserver.allocators.addresses import Addresses
+from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
+from kubette.kube_apiserver.bootstrap.service_repair import Repair
 from kubette.kube_apiserver.catalogue import built_in
 from kubette.kube_apiserver.catalogue.cache_lister import CacheLister
 from kubette.kube_apiserver.catalogue.live import Catalogue
@@ -129,16 +132,10 @@ class App:
             features,
         )
         self.core.auditor = auditor.build(options, self.clock, registry)
-        ports = cfg.node_ports
-        self.core.allocators = ServiceAllocators(
-            self.client,
-            options.etcd_prefix.rstrip("/"),
-            ServiceRanges(options.service_cluster_ip_range, lister),
-            (ports.start, ports.stop - 1),
-            self.core.now,
-            self.core.new_uid,
-            self.core.rng,
-        )
+        prefix, ranges = options.etcd_prefix.rstrip("/"), ServiceRanges(options.service_cluster_ip_range, lister)
+        addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
+        self.allocators = self.core.allocators = ServiceAllocators(addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng))
+        self.repair = Repair(self.core, self.allocators)
         defined = catalogue.current.by_group(serving.GROUP, serving.RESOURCE)
         custom = serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
@@ -212,12 +209,14 @@ class App:
             scope.start(self.aggregator.run(), "aggregator")
             fairness = guard(lambda: flow_controller.run(self.core, self.gate), lambda error: log.error("Failed to follow flow schemas", err=error))
             scope.start(fairness, "priority-and-fairness")
+            scope.start(guard(self.repair.run, lambda error: log.error("Failed to repair the allocations of services", err=error)), "service-repair")
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
             try:
                 await scope.wait()
             finally:
                 await self._stop()
+        await self.allocators.close()
         self.core.auditor.close()
         await self.webhooks.connections.close()
         await self.client.close()

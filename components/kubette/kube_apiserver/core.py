@@ -13,7 +13,7 @@ from kubette.apimachinery.protobuf import Decoder
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import Chain
-from kubette.kube_apiserver.allocators.services import ServiceAllocators
+from kubette.kube_apiserver.allocators.services import Reservation, ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import Authorizer, UserInfo
@@ -89,6 +89,7 @@ class Call:
     warnings: list[str] = field(default_factory=list)
     trail: Trail = UNRECORDED
     spelling: str = ""  # of the field that is kept verbatim (`verbs/verbatim.py`)
+    reservation: Reservation | None = None  # of the write of a Service (`verbs/allocating.py`)
 
     def context(self) -> Context:
         """What strategies may know of the request."""

@@ -1,15 +1,22 @@
 """Pure: what a Service needs to be given, keeps, and gives back (upstream: pkg/registry/core/service/storage/alloc.go)."""
 
+import ipaddress
 from dataclasses import dataclass, field
 from typing import Any
 
 Object = dict[str, Any]
+Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NONE = "None"
+MANAGED_BY, MANAGER = "ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io"
+
+
+def range_text(ports: range) -> str:
+    return f"{ports[0]}-{ports[-1]}"
 
 
 def addresses(service: Object | None) -> list[str]:
     """The ClusterIPs a Service holds."""
-    if service is None or service["spec"].get("type") == "ExternalName":
+    if service is None or "spec" not in service or service["spec"].get("type") == "ExternalName":
         return []
     spec = service["spec"]
     held = spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else [])
@@ -18,7 +25,7 @@ def addresses(service: Object | None) -> list[str]:
 
 def node_ports(service: Object | None) -> list[int]:
     """The node ports a Service holds; TCP and UDP may share one."""
-    if service is None or service["spec"].get("type") not in ("NodePort", "LoadBalancer"):
+    if service is None or service.get("spec", {}).get("type") not in ("NodePort", "LoadBalancer"):
         return []
     ports = [p["nodePort"] for p in service["spec"].get("ports") or () if p.get("nodePort")]
     if service["spec"].get("healthCheckNodePort"):
@@ -86,8 +93,16 @@ def wants_health_check(service: Object) -> bool:
 
 
 @dataclass(slots=True)
-class Taken:
-    """What one write has taken, to be given back if it fails."""
+class Holdings:
+    addresses: set[str] = field(default_factory=set)
+    ports: set[int] = field(default_factory=set)
 
-    addresses: list[str] = field(default_factory=list)
-    ports: list[int] = field(default_factory=list)
+    def __or__(self, other: "Holdings") -> "Holdings":
+        return Holdings(self.addresses | other.addresses, self.ports | other.ports)
+
+    def __sub__(self, other: "Holdings") -> "Holdings":
+        return Holdings(self.addresses - other.addresses, self.ports - other.ports)
+
+
+def holdings(service: Object | None) -> Holdings:
+    return Holdings({*addresses(service)}, {*node_ports(service)})

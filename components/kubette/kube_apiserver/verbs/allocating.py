@@ -1,31 +1,42 @@
-"""Where a write takes things that exist once in the cluster: Service addresses and node ports.
+"""Where a write takes things that exist once in the cluster: Service addresses and node ports. Other kinds pass through."""
 
-Allocation happens before the object is validated and stored; when either fails, what was taken is given back, and what an update no
-longer uses is given back after it is stored.
-"""
+from collections.abc import Awaitable, Callable
 
-import contextlib
-from collections.abc import AsyncIterator
-from typing import Any
-
+from kubette.kube_apiserver.allocators import needs
+from kubette.kube_apiserver.allocators.needs import Object
+from kubette.kube_apiserver.allocators.services import Reservation
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.storage.record import Record
+from kubette.kube_apiserver.storage.store import Remove, Update
 
-Object = dict[str, Any]
 
-
-@contextlib.asynccontextmanager
-async def allocating(call: Call, obj: Object, old: Object | None, dry_run: bool) -> AsyncIterator[None]:
-    """Around the preparation and storing of `obj`, which is changed in place."""
+def around(call: Call, write: Callable[[], Awaitable[Record]], dry_run: bool) -> Awaitable[Record]:
+    """`write` prepares an object and stores it."""
     stored, allocators = call.resource.stored, call.core.allocators
     if allocators is None or (stored.group, stored.resource) != ("", "services"):
-        yield
-        return
-    async with allocators.allocating(obj, old, dry_run):
-        yield
+        return write()
+
+    def reserved(reservation: Reservation) -> Awaitable[Record]:
+        call.reservation = reservation
+        return write()
+
+    return allocators.write(reserved, dry_run)
 
 
-async def released(call: Call, obj: Object) -> None:
-    """After an object was removed."""
-    stored, allocators = call.resource.stored, call.core.allocators
-    if allocators is not None and (stored.group, stored.resource) == ("", "services"):
-        await allocators.release(obj)
+async def fill_in(call: Call, obj: Object, old: Object | None) -> None:
+    """Before `obj` is validated; it is changed in place."""
+    if call.reservation is not None:
+        await call.reservation.fill_in(obj, old)
+
+
+def accounted(reservation: Reservation, change: Update) -> Update:
+    """Of a change that is asked for several times only the last counts."""
+
+    async def changed(old: Object) -> Object | Remove:
+        await reservation.undo()
+        held = needs.holdings(old or None)
+        new = await change(old)
+        reservation.replaces(held, None if isinstance(new, Remove) else new)
+        return new
+
+    return changed

@@ -6,7 +6,7 @@ from kubette.apimachinery import codec, meta, names, status
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.record import Record
-from kubette.kube_apiserver.verbs import body, hooks, options, persist, render, write
+from kubette.kube_apiserver.verbs import allocating, body, options, persist, render, write
 
 GENERATE_ATTEMPTS = 8  # upstream's maxNameGenerationCreateAttempts
 
@@ -43,8 +43,10 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
 
 
 async def create_named(call: Call, obj: dict[str, Any], opts: options.WriteOptions) -> Record:
-    async with hooks.allocating(call, obj, None, opts.dry_run):
-        prepared = await write.prepare_create(call, obj, opts)
-        record = await persist.create(call, prepared, opts.dry_run)
+    async def store() -> Record:
+        await allocating.fill_in(call, obj, None)
+        return await persist.create(call, await write.prepare_create(call, obj, opts), opts.dry_run)
+
+    record = await allocating.around(call, store, opts.dry_run)
     call.trail.named(record.name)
     return record

@@ -17,7 +17,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, hooks, options, persist, render, write
+from kubette.kube_apiserver.verbs import body, options, persist, render, write
 
 Object = dict[str, Any]
 
@@ -175,10 +175,7 @@ async def delete(call: Call, opts: DeleteOptions) -> tuple[Object, bool]:
         return outcome
 
     found = await persist.update(call, change, opts.dry_run)
-    obj = found.object()
-    if removed and not opts.dry_run:
-        await hooks.released(call, obj)
-    return obj, removed
+    return found.object(), removed
 
 
 def check_preconditions(call: Call, old: Object, opts: DeleteOptions) -> None:

@@ -11,7 +11,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Remove, Store, Update
-from kubette.kube_apiserver.verbs import verbatim
+from kubette.kube_apiserver.verbs import allocating, verbatim
 
 Object = dict[str, Any]
 
@@ -71,10 +71,16 @@ def _taken(store: Store, name: str, by: Record | None) -> status.ApiError:
     return status.ApiError(error.code, error.reason, f"object is being deleted: {error.message}", error.details)
 
 
-async def update(call: Call, change: Update, dry_run: bool, create: bool = False) -> Record:
+def update(call: Call, change: Update, dry_run: bool, create: bool = False) -> Awaitable[Record]:
     """Apply `change` to the object the path names."""
+    return allocating.around(call, lambda: _update(call, change, dry_run, create), dry_run)
+
+
+async def _update(call: Call, change: Update, dry_run: bool, create: bool) -> Record:
     store, info = call.resource.store, call.info
     assert store is not None
+    if call.reservation is not None:
+        change = allocating.accounted(call.reservation, change)
     if call.resource.codec is not None:
         change = _converting(call, call.resource.codec, change)
     if call.resource.strategy.verbatim:

@@ -15,7 +15,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import admitted_request, cluster_policy, hooks, other_versions, verbatim
+from kubette.kube_apiserver.verbs import admitted_request, allocating, cluster_policy, other_versions, verbatim
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
 Object = dict[str, Any]
@@ -149,8 +149,8 @@ async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Ob
     obj = await admit_create(call, obj, options)
     if meta.name(obj) != call.info.name:
         raise status.bad_request(f"the name of the object ({meta.name(obj)}) does not match the name on the URL ({call.info.name})")
-    async with hooks.allocating(call, obj, None, options.dry_run):
-        return await prepare_create(call, obj, options)
+    await allocating.fill_in(call, obj, None)
+    return await prepare_create(call, obj, options)
 
 
 def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
@@ -228,16 +228,16 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
     mutated = obj if is_admitted else await _mutated(call, attrs)
     if mutated is not obj:
         check_update(call, mutated, old)
-    async with hooks.allocating(call, mutated, old, options.dry_run):
-        call.resource.strategy.prepare_for_update(mutated, old, subresource, call.context())
-        if not tracked:
-            _track_update(call, obj, mutated, old, options.manager, subresource)
-            if call.resource.codec is not None:
-                await other_versions.track_update(call, old, mutated)
-        respelt = await verbatim.errors(call, mutated, old) if call.resource.strategy.verbatim else []
-        _validate_update(call, mutated, old, subresource, respelt)
-        if not is_admitted:
-            await call.core.chain.validate(attrs)
+    await allocating.fill_in(call, mutated, old)
+    call.resource.strategy.prepare_for_update(mutated, old, subresource, call.context())
+    if not tracked:
+        _track_update(call, obj, mutated, old, options.manager, subresource)
+        if call.resource.codec is not None:
+            await other_versions.track_update(call, old, mutated)
+    respelt = await verbatim.errors(call, mutated, old) if call.resource.strategy.verbatim else []
+    _validate_update(call, mutated, old, subresource, respelt)
+    if not is_admitted:
+        await call.core.chain.validate(attrs)
     return Remove(mutated) if is_finished(call, mutated, old) else mutated
 
 

@@ -7,8 +7,11 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery.status import ApiError
+from kubette.kube_apiserver.allocators import needs
+from kubette.kube_apiserver.allocators.addresses import Addresses, static_band
+from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
-from kubette.kube_apiserver.allocators.services import ServiceAllocators, static_band
+from kubette.kube_apiserver.allocators.services import ServiceAllocators
 
 
 class Etcd:
@@ -34,9 +37,9 @@ class Etcd:
 
 
 def allocators(etcd: Etcd, cidr: str = "10.96.0.0/24", lister: Any = None) -> ServiceAllocators:
-    return ServiceAllocators(
-        etcd, "/registry", ServiceRanges(cidr, lister), (30000, 30003), lambda: "2026-11-22T00:00:00Z", lambda: "uid", random.Random(7)
-    )  # type: ignore[arg-type]
+    rng = random.Random(7)
+    addresses = Addresses(etcd, "/registry", ServiceRanges(cidr, lister), lambda: "2026-11-22T00:00:00Z", lambda: "uid", rng)
+    return ServiceAllocators(addresses, NodePorts(etcd, "/registry", range(30000, 30004), rng))
 
 
 def service(name: str, **spec: Any) -> dict[str, Any]:
@@ -44,8 +47,19 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
 
 
 async def create(allocator: ServiceAllocators, obj: dict[str, Any], old: dict[str, Any] | None = None, dry_run: bool = False) -> dict[str, Any]:
-    async with allocator.allocating(obj, old, dry_run):
+    async def write(reservation):
+        await reservation.fill_in(obj, old)
+        reservation.replaces(needs.holdings(old), obj)
         return obj
+
+    return await allocator.write(write, dry_run)
+
+
+async def remove(allocator: ServiceAllocators, obj: dict[str, Any]) -> None:
+    async def write(reservation):
+        reservation.replaces(needs.holdings(obj), None)
+
+    await allocator.write(write, False)
 
 
 async def test_every_service_gets_its_own_address_until_the_range_is_full() -> None:
@@ -88,12 +102,12 @@ async def test_what_a_failed_or_dry_write_took_is_free_again() -> None:
     etcd = Etcd()
     allocator = allocators(etcd)
 
-    async def failing() -> None:
-        async with allocator.allocating(service("a", type="NodePort"), None, False):
-            raise RuntimeError("validation failed")
+    async def failing(reservation) -> None:
+        await reservation.fill_in(service("a", type="NodePort"), None)
+        raise RuntimeError("validation failed")
 
     with pytest.raises(RuntimeError):
-        await failing()
+        await allocator.write(failing, False)
     await create(allocator, service("b", type="NodePort"), dry_run=True)
     assert not [k for k in etcd.data if b"ipaddresses" in k]
     ports = [(await create(allocator, service(f"n{i}", type="NodePort")))["spec"]["ports"][0]["nodePort"] for i in range(4)]
@@ -120,7 +134,7 @@ async def test_an_update_keeps_what_it_leaves_out_and_frees_what_it_gives_up() -
     assert kept["spec"]["ports"] == old["spec"]["ports"]
     await create(allocator, service("a", type="ClusterIP"), kept)
     again = await create(allocator, service("b", type="NodePort", ports=[{"port": 80, "nodePort": old["spec"]["ports"][0]["nodePort"]}]))
-    await allocator.release(again)
+    await remove(allocator, again)
     gone = await create(allocator, service("a", type="ExternalName", externalName="x.example"), old)
     assert "clusterIP" not in gone["spec"]
     assert not [k for k in etcd.data if b"ipaddresses" in k]
@@ -131,7 +145,7 @@ async def test_a_load_balancer_that_keeps_addresses_has_a_port_for_health_checks
     balanced = service("a", type="LoadBalancer", externalTrafficPolicy="Local")
     spec = (await create(allocator, balanced))["spec"]
     assert {spec["healthCheckNodePort"], spec["ports"][0]["nodePort"]} < {30000, 30001, 30002, 30003}
-    await allocator.release(balanced)
+    await remove(allocator, balanced)
     others = [await create(allocator, service(f"n{index}", type="NodePort")) for index in range(4)]
     assert len({one["spec"]["ports"][0]["nodePort"] for one in others}) == 4
 
@@ -140,3 +154,12 @@ async def test_one_port_of_two_protocols_has_one_node_port() -> None:
     ports = [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}, {"port": 80, "protocol": "TCP"}]
     udp, tcp, web = (port["nodePort"] for port in (await create(allocators(Etcd()), service("dns", type="NodePort", ports=ports)))["spec"]["ports"])
     assert udp == tcp != web
+
+
+async def test_ports_stay_taken_when_the_range_is_moved() -> None:
+    etcd = Etcd()
+    await NodePorts(etcd, "/registry", range(30000, 30004), random.Random()).take(service("a"), [30000, 30003], 0)
+    moved = NodePorts(etcd, "/registry", range(30002, 30010), random.Random())
+    assert (await moved.stored())[0] == {30000, 30003}
+    await moved.release([30000])
+    assert (await moved.stored())[0] == {30003}

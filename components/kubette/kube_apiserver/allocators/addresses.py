@@ -1,0 +1,96 @@
+"""Service addresses, shared by all API servers through etcd. An address is taken by creating its IPAddress object (KEP-1880): two servers cannot both succeed."""
+
+import contextlib
+import ipaddress
+import random
+from collections.abc import Callable
+
+import orjson
+
+from kubette.apimachinery import field_errors, meta, status
+from kubette.etcd_client.client import Client, prefix_end
+from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, Object
+from kubette.kube_apiserver.allocators.ranges import ServiceRanges
+from kubette.kube_apiserver.storage import record
+
+
+def static_band(size: int) -> int:
+    """KEP-3070: how many addresses at the start of the range are chosen last, so that people may pick them."""
+    return min(max(16, size // 16), 256)
+
+
+def _refused(service: Object, address: str, why: str) -> status.ApiError:
+    error = field_errors.invalid("spec.clusterIPs", [address], f"failed to allocate IP {address}: {why}")
+    return status.invalid("Service", meta.name(service), [error])
+
+
+class Addresses:
+    def __init__(
+        self, etcd: Client, prefix: str, ranges: ServiceRanges, now: Callable[[], str], new_uid: Callable[[], str], rng: random.Random
+    ) -> None:
+        self._etcd, self._now, self._new_uid, self._rng = etcd, now, new_uid, rng
+        self._prefix = f"{prefix}/ipaddresses/".encode()
+        self.ranges = ranges
+
+    async def take(self, service: Object, address: str) -> bool:
+        """False for what is no address: validation says what is wrong with it. Raises Invalid for one that cannot be had."""
+        try:
+            wanted = ipaddress.ip_address(address)
+        except ValueError:
+            return False
+        if not any(wanted in network for network in await self.ranges.all()):
+            raise _refused(service, address, f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.ranges.first}")
+        if not await self.claim(service, address):
+            raise _refused(service, address, "provided IP is already allocated")
+        return True
+
+    async def choose(self, service: Object) -> str:
+        found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
+        used = {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
+        for network in await self.ranges.all():
+            if (address := await self._choose_from(network, used, service)) is not None:
+                return address
+        raise status.internal("failed to allocate a serviceIP: range is full")
+
+    async def _choose_from(self, network: Network, used: set[str], service: Object) -> str | None:
+        usable = network.num_addresses - 2  # neither the network's own address nor the last
+        band = static_band(network.num_addresses)
+        for first, last in ((band + 1, usable), (1, min(band, usable))):
+            if first > last:
+                continue
+            start = self._rng.randint(first, last)
+            for step in range(last - first + 1):
+                address = str(network[first + (start - first + step) % (last - first + 1)])
+                if address not in used and await self.claim(service, address):
+                    return address
+        return None
+
+    async def claim(self, service: Object, address: str, in_place_of: int = 0) -> bool:
+        """Write the IPAddress, if there is none, or only that of the given revision."""
+        parent = {"group": "", "name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
+        labels = {"ipaddress.kubernetes.io/ip-family": f"IPv{ipaddress.ip_address(address).version}", MANAGED_BY: MANAGER}
+        body = {
+            "apiVersion": "networking.k8s.io/v1",
+            "kind": "IPAddress",
+            "metadata": {"name": address, "uid": self._new_uid(), "creationTimestamp": self._now(), "labels": labels},
+            "spec": {"parentRef": parent},
+        }
+        answer = await self._etcd.put_if(self._prefix + address.encode(), orjson.dumps(body), in_place_of)
+        return bool(answer.succeeded)
+
+    async def release(self, address: str) -> None:
+        await self._etcd.delete(self._prefix + address.encode())
+
+    async def release_if(self, address: str, revision: int) -> bool:
+        return bool((await self._etcd.delete_if(self._prefix + address.encode(), revision)).succeeded)
+
+    async def stored(self) -> dict[str, Object | None]:
+        """Every IPAddress, with its resourceVersion; None for one that is encrypted. From etcd itself, since not every release serves the kind."""
+        found: dict[str, Object | None] = {}
+        for kv in (await self._etcd.range(self._prefix, prefix_end(self._prefix))).kvs:
+            address = kv.key.removeprefix(self._prefix).decode()
+            found[address] = None
+            with contextlib.suppress(record.Unreadable):
+                found[address] = one = record.decode(kv.value)
+                meta.metadata(one).update(name=address, resourceVersion=str(kv.mod_revision))
+        return found

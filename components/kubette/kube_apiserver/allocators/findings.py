@@ -1,0 +1,101 @@
+"""Pure: where what is allocated differs from what the Services say, in the words of upstream's repair controllers."""
+
+import contextlib
+import enum
+import ipaddress
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from kubette.apimachinery import meta, timestamps
+from kubette.kube_apiserver.allocators import needs
+from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, Object, range_text
+
+GRACE_S = 60.0  # so long a request may take between an allocation and the Service that has it
+
+
+class Remedy(enum.Enum):
+    NONE = enum.auto()
+    TAKE = enum.auto()
+    RELEASE = enum.auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """Equal from look to look for as long as nothing is done about it."""
+
+    what: str | int  # an address or a port
+    remedy: Remedy
+    reason: str
+    message: str
+    revision: int = 0  # of the IPAddress
+    regarding: Object | None = field(default=None, compare=False)
+    wait_s: float = field(default=0.0, compare=False)  # from when it is first seen
+
+
+def of_addresses(services: Sequence[Object], stored: Mapping[str, Object | None], ranges: Sequence[Network], wall: float) -> Iterator[Finding]:
+    users: dict[str, list[Object]] = {}
+    for service in services:
+        for address in needs.addresses(service):
+            users.setdefault(address, []).append(service)
+    for address, using in users.items():
+        if stored.get(address, {}) is not None:
+            yield from _of_used_address(address, using, stored.get(address), ranges)
+    names = {meta.key(service) for service in services}
+    for address, claim in stored.items():
+        if claim is not None and address not in users and meta.labels(claim).get(MANAGED_BY) == MANAGER:
+            yield _of_unused_address(claim, _parent(claim) in names, wall)
+
+
+def _parent(claim: Object | None) -> str:
+    """The Service that an IPAddress says it is for."""
+    parent = (claim or {}).get("spec", {}).get("parentRef") or {}
+    return f"{parent.get('namespace')}/{parent.get('name')}" if not parent.get("group") and parent.get("resource") == "services" else ""
+
+
+def _of_used_address(address: str, using: Sequence[Object], claim: Object | None, ranges: Sequence[Network]) -> Iterator[Finding]:
+    try:
+        parsed = ipaddress.ip_address(address)
+    except ValueError:  # written past the API
+        yield Finding(
+            address, Remedy.NONE, "ClusterIPNotValid", f"Cluster IP {address} is not a valid IP; please recreate Service", regarding=using[0]
+        )
+        return
+    family = f"IPv{parsed.version}"
+    owner, *others = sorted(using, key=lambda service: meta.key(service) != _parent(claim))
+    if not any(parsed in network for network in ranges):
+        message = f"Cluster IP [{family}]: {address} is not within any configured Service CIDR; please recreate service"
+        yield Finding(address, Remedy.NONE, "ClusterIPOutOfRange", message, regarding=owner)
+    elif claim is None:
+        yield Finding(address, Remedy.TAKE, "ClusterIPNotAllocated", f"Cluster IP [{family}]: {address} is not allocated; repairing", regarding=owner)
+    elif meta.key(owner) != _parent(claim):
+        message = f"the ClusterIP [{family}]: {address} for Service {meta.key(owner)} has a wrong reference; repairing"
+        yield Finding(address, Remedy.TAKE, "ClusterIPNotAllocated", message, int(meta.resource_version(claim)), owner)
+    for other in others[:1]:
+        message = f"Cluster IP [{family}]:{address} was assigned to multiple services; please recreate service"
+        yield Finding(address, Remedy.NONE, "ClusterIPAlreadyAllocated", message, regarding=other)
+
+
+def _of_unused_address(claim: Object, has_parent: bool, wall: float) -> Finding:
+    address, age_s = meta.name(claim), 0.0
+    with contextlib.suppress(ValueError):
+        age_s = max(0.0, wall - timestamps.parse_time(meta.creation_timestamp(claim)))
+    reason, state = ("IPAddressWrongReference", "has a wrong reference;") if has_parent else ("IPAddressNotAllocated", "appears to have leaked:")
+    message = f"IPAddress: {address} for Service {_parent(claim)} {state} cleaning up"
+    return Finding(address, Remedy.RELEASE, reason, message, int(meta.resource_version(claim)), claim, GRACE_S - age_s)
+
+
+def of_ports(services: Sequence[Object], stored: set[int], ports: range) -> Iterator[Finding]:
+    used: set[int] = set()
+    for service in services:
+        for port in needs.node_ports(service):
+            if port not in ports:
+                message = f"Port {port} is not within the port range {range_text(ports)}; please recreate service"
+                yield Finding(port, Remedy.NONE, "PortOutOfRange", message, regarding=service)
+            elif port in used:
+                message = f"Port {port} was assigned to multiple services; please recreate service"
+                yield Finding(port, Remedy.NONE, "PortAlreadyAllocated", message, regarding=service)
+            elif port not in stored:
+                yield Finding(port, Remedy.TAKE, "PortNotAllocated", f"Port {port} is not allocated; repairing", regarding=service)
+            used.add(port)
+    for port in sorted(stored - used):
+        yield Finding(port, Remedy.RELEASE, "", f"the node port {port} appears to have leaked: cleaning up", wait_s=GRACE_S)

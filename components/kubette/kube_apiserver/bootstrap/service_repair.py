@@ -1,0 +1,112 @@
+"""Makes the allocations fit the Services again: after a server died in the middle of a write, or somebody deleted an IPAddress or wrote to etcd.
+
+Allocations and Services are not read at one instant, and a write under way looks like a fault. So only what a second look finds unchanged is repaired,
+by compare-and-swap: of several servers one succeeds, and tells of it in an event.
+"""
+
+import asyncio
+import math
+import socket
+
+from kubette.apimachinery import meta, status, timestamps
+from kubette.component_base import logs
+from kubette.etcd_client import EtcdError
+from kubette.kube_apiserver.allocators import findings
+from kubette.kube_apiserver.allocators.findings import Finding, Remedy
+from kubette.kube_apiserver.allocators.needs import Object
+from kubette.kube_apiserver.allocators.services import ServiceAllocators
+from kubette.kube_apiserver.bootstrap.loopback import Loopback
+from kubette.kube_apiserver.core import Core
+from kubette.kube_apiserver.storage.store import Store
+from kubette.stdx.cluster_time import ClusterClock
+
+log = logs.logger(__name__)
+
+PERIOD_S = 180.0  # upstream's
+PAUSE_S = 1.0  # between two looks, however much happens
+SUSPICIOUS_PERIOD_S = 5.0
+
+
+class Repair:
+    def __init__(self, core: Core, allocators: ServiceAllocators) -> None:
+        self._core, self._addresses, self._ports = core, allocators.addresses, allocators.ports
+        self._clock = ClusterClock(core.clock)
+        self._due: dict[Finding, float] = {}
+
+    async def run(self) -> None:
+        """Looks when an IPAddress changes, and now and then."""
+        watched = self._store("networking.k8s.io", "ipaddresses") or self._store("", "services")
+        while watched is not None:
+            await asyncio.sleep(PAUSE_S)
+            try:
+                await watched.wait_ready()
+                position = watched.cacher.end
+                await self.look()
+            except (status.ApiError, EtcdError) as error:
+                log.error("Failed to verify the allocations of services", err=error)
+                await asyncio.sleep(SUSPICIOUS_PERIOD_S)
+            else:
+                until_due_s = min(self._due.values(), default=math.inf) - self._clock.monotonic()
+                wait_s = PERIOD_S if until_due_s == math.inf else min(until_due_s, SUSPICIOUS_PERIOD_S)
+                await watched.cacher.wait_changed(position, asyncio.get_running_loop().time() + wait_s)
+
+    def _store(self, group: str, resource: str) -> Store | None:
+        found = self._core.resources.by_group(group, resource)
+        return found.store if found is not None else None
+
+    async def look(self) -> None:
+        if (store := self._store("", "services")) is None:
+            return
+        addresses, (ports, revision) = await self._addresses.stored(), await self._ports.stored()
+        await store.wait_ready()
+        await store.consistent()
+        services = await self._core.lister.list("", "services")
+        found = [
+            *findings.of_addresses(services, addresses, await self._addresses.ranges.known(), self._core.clock.wall()),
+            *findings.of_ports(services, ports, self._ports.range),
+        ]
+        now = self._clock.monotonic()
+        due = [finding for finding in found if self._due.get(finding, math.inf) <= now]
+        self._due = {finding: self._due.get(finding, now + finding.wait_s) for finding in found}
+        of_ports = [finding for finding in due if isinstance(finding.what, int) and finding.remedy is not Remedy.NONE]
+        are_ports_mended = bool(of_ports) and await self._ports.swap(ports ^ {int(finding.what) for finding in of_ports}, revision)
+        for finding in due:
+            if finding.remedy is Remedy.NONE:
+                self._due[finding] = math.inf  # said once
+            elif not (are_ports_mended if finding in of_ports else await self._mend_address(finding)):
+                continue
+            await self._tell(finding)
+
+    async def _mend_address(self, finding: Finding) -> bool:
+        if finding.remedy is Remedy.RELEASE:
+            return await self._addresses.release_if(str(finding.what), finding.revision)
+        assert finding.regarding is not None
+        return await self._addresses.claim(finding.regarding, str(finding.what), finding.revision)
+
+    async def _tell(self, finding: Finding) -> None:
+        log.error("Found a wrong allocation", err=finding.message)
+        if finding.regarding is not None:
+            try:
+                await Loopback(self._core).create("", "events", _event(finding, finding.regarding, self._core.clock.wall()))
+            except status.ApiError as error:
+                log.error("Failed to write an event", err=error, reason=finding.reason)
+
+
+def _event(finding: Finding, regarding: Object, wall: float) -> Object:
+    is_port = isinstance(finding.what, int)
+    controller = "portallocator-repair-controller" if is_port else "ipallocator-repair-controller"
+    name = f"{meta.name(regarding).replace(':', '-')}.{int(wall * 1e9):x}"
+    identity = {key: value for key, value in regarding["metadata"].items() if key in ("namespace", "name", "uid", "resourceVersion")}
+    return {
+        "apiVersion": "v1",
+        "kind": "Event",
+        "metadata": {"name": name, "namespace": meta.namespace(regarding) or "default"},
+        "involvedObject": {"apiVersion": regarding["apiVersion"], "kind": regarding["kind"], **identity},
+        "type": "Warning",
+        "reason": finding.reason,
+        "message": finding.message,
+        "action": "PortAllocation" if is_port else "ClusterIPAllocation" if regarding["kind"] == "Service" else "IPAddressAllocation",
+        "eventTime": timestamps.format_micro_time(wall),
+        "reportingComponent": controller,
+        "reportingInstance": f"{controller}-{socket.gethostname()}",
+    }
