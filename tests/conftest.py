@@ -4,6 +4,7 @@
 silently absent judges nothing. `@pytest.mark.root` skips for an ordinary user. `@pytest.mark.long` runs with `--long` only.
 """
 
+import gc
 import os
 import signal
 from typing import Any
@@ -33,6 +34,10 @@ def pytest_configure(config: pytest.Config) -> None:
     else:
         # A shell that starts the tests in the background has them ignore Ctrl-C, and with them everything that they start.
         signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # else each full collection walks all modules and tests, and stops a test for seconds
 
 
 @pytest.hookimpl(optionalhook=True)

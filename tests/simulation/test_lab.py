@@ -351,6 +351,7 @@ def test_figure8_unreliable_3c(seed: int) -> None:
     lab.one(5)
 
 
+@pytest.mark.slow
 def test_reliable_churn_3c(seed: int) -> None:
     """TestReliableChurn3C: whatever a client was told is committed is in the log at the end, with servers crashing and cut off meanwhile."""
     _churn(Lab(5, seed))

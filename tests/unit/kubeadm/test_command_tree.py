@@ -144,6 +144,7 @@ def test_defaults_are_a_configuration(kind: str, tmp_path: Path, capsys: pytest.
     assert main(["config", "validate", "--config", str(tmp_path / "file")]) == 0
 
 
+@pytest.mark.slow
 def test_bash_completes(tmp_path: Path) -> None:
     """The script in a real bash, as readline would call it."""
     program = str(Path(sys.executable).with_name("kubeadm"))
