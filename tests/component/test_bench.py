@@ -64,3 +64,11 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
 def test_control_planes_are_measured_side_by_side(which: str, title: str) -> None:
     done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500)
     assert re.search(rf"{title} +(\| [\d,.]+ \S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.root
+def test_bench_plugin_prints_what_tests_wait() -> None:
+    done = subprocess.run([sys.executable, ROOT / "scripts" / "bench", "plugin", "--quick"], capture_output=True, text=True, timeout=500)
+    for title in ("the first cluster", "a prepared state", "one that booted ahead"):
+        assert re.search(rf"^\| {title}[^|]*\| 1 +\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import itertools
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import Any, Protocol, TypeVar, cast
@@ -16,8 +17,9 @@ from kubette.testing.orders import Order, Orders
 
 T = TypeVar("T")
 Flags = tuple[str, ...]
+Node = pytest.Item | pytest.Collector
 
-_NODES: dict[str, type[pytest.Item | pytest.Collector]] = {
+_NODES: dict[str, type[Node]] = {
     "function": pytest.Item,
     "class": pytest.Class,
     "module": pytest.Module,
@@ -28,7 +30,6 @@ _NODES: dict[str, type[pytest.Item | pytest.Collector]] = {
 
 class Position(Protocol):
     item: pytest.Item
-    next_item: pytest.Item | None
 
 
 class _Following:
@@ -63,7 +64,7 @@ class Clusters:
         self._setting_up: list[pytest.FixtureRequest] = []  # fixtures that outlive a test
         self._of_fixtures: list[tuple[str | None, Cluster]] = []
         self._shared: dict[tuple[str, Flags], Cluster] = {}
-        self._last_flags: Flags = ()
+        self._last_flags: Flags | None = None
         self._ahead: Order | None = None  # by the last flags
 
     def __repr__(self) -> str:
@@ -76,7 +77,7 @@ class Clusters:
             wanted = shape.flags(flags)
             if scope is not None:
                 return self._hand_out(self._share(scope, wanted))
-            return self._own(self._keeper().start(wanted) if self._setting_up else self._for_test(wanted))
+            return self._own(self._order(wanted, self._setting_up[-1].node if self._setting_up else self._position.item))
 
     def current(self) -> Cluster:
         """The last that the test, or else one of its fixtures, has asked for. A test that has none gets one."""
@@ -115,18 +116,24 @@ class Clusters:
         self._orders = self._orders or Orders()
         return self._orders
 
-    def _for_test(self, flags: Flags) -> Order:
-        """After two tests in a row that wanted the same, the next is taken to want it too."""
+    def _order(self, flags: Flags, owner: Node) -> Order:
+        """The next cluster is taken to be like this one, unless this one was unlike the last."""
         ahead, self._ahead = self._ahead, None
-        is_again, self._last_flags = flags == self._last_flags, flags
+        is_again, self._last_flags = self._last_flags in (None, flags), flags
         if ahead is not None and not is_again:
             with contextlib.suppress(ClusterError):
                 self._keeper().remove(ahead.wait()).wait()
         order = ahead if ahead is not None and is_again else self._keeper().start(flags)
         order.wait()
-        if self._boots_ahead and is_again and "kubette_cluster" in getattr(self._position.next_item, "fixturenames", ()):
+        if self._boots_ahead and is_again and self._is_wanted_after(owner):
             self._ahead = self._keeper().start(flags)
         return order
+
+    def _is_wanted_after(self, owner: Node) -> bool:
+        """Whether a test outside of the owner is to come that may ask for a cluster."""
+        current = self._position.item
+        to_come = itertools.dropwhile(lambda item: item is not current, current.session.items)
+        return any("kubette_cluster" in getattr(item, "fixturenames", ()) and owner not in item.listchain() for item in to_come)
 
     def _share(self, scope: str, flags: Flags) -> Cluster:
         if scope not in _NODES:
@@ -134,7 +141,7 @@ class Clusters:
         item = self._position.item
         node = item.getparent(_NODES[scope]) or (item.session if scope == "package" else item)  # as it is with fixtures
         if self._shared.get((node.nodeid, flags)) not in self._alive:
-            cluster = self._shared[node.nodeid, flags] = self._made(self._keeper().start(flags))
+            cluster = self._shared[node.nodeid, flags] = self._made(self._order(flags, node))
             if node is item:
                 self._owned.append(cluster)
             else:

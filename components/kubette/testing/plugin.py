@@ -14,18 +14,17 @@ if TYPE_CHECKING:
 
 
 class _Position:
-    """Which test runs, and which is next: a fixture of the session is not told."""
+    """Which test runs: a fixture of the session is not told."""
 
     item: pytest.Item
-    next_item: pytest.Item | None
 
     @pytest.hookimpl(tryfirst=True)
-    def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> None:
-        self.item, self.next_item = item, nextitem
+    def pytest_runtest_protocol(self, item: pytest.Item) -> None:
+        self.item = item
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addini("kubette_boot_ahead", "Boot the next test's cluster while this test runs (default: true; never with xdist).", "bool", default=True)
+    parser.addini("kubette_boot_ahead", "Boot the next cluster while this one is in use (default: true; never with xdist).", "bool", default=True)
 
 
 def pytest_configure(config: pytest.Config) -> None:

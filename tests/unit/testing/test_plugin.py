@@ -67,12 +67,24 @@ def test_own(installed, kubette_cluster, kubectl): kubette_cluster(workers=2); k
 def test_shared(kubette_cluster): kubette_cluster(scope="session"); kubette_cluster(scope="module")
 def test_unused(kubectl, chaos): pass
 """
-AHEAD = """
+AGAIN = """
 def test_again(kubette_cluster, kubectl): kubette_cluster(scope="session"); kubectl()
+"""
+AHEAD = """
 def test_first(kubette_cluster): kubette_cluster()
-def test_second(kubette_cluster): kubette_cluster()
-def test_third(kubectl): kubectl()
+def test_plain(): pass
+def test_second(kubectl): kubectl()
 def test_other(kubette_cluster): kubette_cluster(workers=1)
+def test_module(kubette_cluster): kubette_cluster(scope="module", workers=1)
+"""
+LAST = """
+import pytest
+
+@pytest.fixture(scope="module")
+def installed(kubette_cluster): return kubette_cluster(workers=1)
+
+def test_installed(installed, kubectl): kubectl()
+def test_last(installed, kubectl): kubectl()
 """
 
 
@@ -101,12 +113,19 @@ def test_it(kubectl):
 
 
 @pytest.mark.slow
-def test_a_cluster_lives_as_long_as_who_asked_and_the_next_boots_ahead(tmp_path: Path) -> None:
-    printed = run_pytest(tmp_path, {"conftest.py": STAGE, "test_a.py": OWNERS, "test_b.py": AHEAD})
-    assert "10 passed" in printed
-    owners = "module +1 kubectl:1 alone +2 kubectl:2 -2 own +3 kubectl:3 -3 shared +4 +5 unused -5 -1"
-    ahead = "again kubectl:4 first +6 -6 second +7 +8 -7 third +9 kubectl:8 -8 other -9 +10 -4"
-    assert f"done: {owners} {ahead}\n" in printed
+def test_a_cluster_lives_as_long_as_who_asked(tmp_path: Path) -> None:
+    settings = "[pytest]\nkubette_boot_ahead = false"
+    printed = run_pytest(tmp_path, {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": OWNERS, "test_b.py": AGAIN})
+    assert "6 passed" in printed
+    assert "done: module +1 kubectl:1 alone +2 kubectl:2 -2 own +3 kubectl:3 -3 shared +4 +5 unused -5 -1 again kubectl:4 -4\n" in printed
+
+
+@pytest.mark.slow
+def test_the_next_cluster_boots_ahead_until_a_guess_is_wrong(tmp_path: Path) -> None:
+    printed = run_pytest(tmp_path, {"conftest.py": STAGE, "test_a.py": AHEAD, "test_b.py": LAST})
+    assert "7 passed" in printed
+    of_tests = "first +1 +2 -1 plain second +3 kubectl:2 -2 other -3 +4 -4"
+    assert f"done: {of_tests} module +5 +6 -5 installed kubectl:6 last kubectl:6 -6\n" in printed
 
 
 @pytest.mark.slow
