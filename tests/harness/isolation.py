@@ -73,26 +73,6 @@ def is_sealed() -> bool:
     return os.readlink(NETWORK) in _sealed
 
 
-@contextlib.contextmanager
-def way_out() -> Iterator[None]:
-    """A default route for the network of this worker, through a bridge that leads nowhere."""
-    if not outside():
-        yield
-        return
-    from pyroute2 import IPRoute
-
-    with IPRoute() as network:
-        network.link("add", ifname="out0", kind="bridge")
-        (index,) = network.link_lookup(ifname="out0")
-        network.addr("add", index=index, address="192.0.2.10", prefixlen=24)
-        network.link("set", index=index, state="up")
-        network.route("add", dst="default", gateway="192.0.2.254")
-        try:
-            yield
-        finally:
-            network.link("del", index=index)
-
-
 def outside() -> tuple[str, ...]:
     """What to put before a command that needs the network of the machine (an installation)."""
     return ("nsenter", f"--net=/proc/{os.getppid()}/ns/net", "--") if "PYTEST_XDIST_WORKER" in os.environ else ()

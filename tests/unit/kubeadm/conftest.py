@@ -1,16 +1,17 @@
-"""kubeadm asks for the address that leads out; tests that run side by side have a network without one (harness.isolation)."""
+"""kubeadm asks for the address that leads out; a laptop that is offline has none, nor have tests that run side by side."""
 
 from collections.abc import Iterator
 
 import pytest
 
-from harness import isolation
 from kubette.component_base import logs
+from kubette.kubeadm import local_address
 
 
 @pytest.fixture(scope="module", autouse=True)
 def way_out() -> Iterator[None]:
-    with isolation.way_out():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(local_address, "default", lambda: "192.0.2.10")
         yield
 
 

@@ -93,7 +93,10 @@ def test_kubeconfig_files_go_where_they_are_wanted(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.root
 def test_rootfs_is_where_everything_is_written(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    command = [str(Path(sys.executable).with_name("kubeadm")), "init", "phase", "certs", "ca", f"--rootfs={tmp_path}"]
+    (tmp_path / "init.yaml").write_text(
+        "{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, localAPIEndpoint: {advertiseAddress: 192.0.2.10}}"
+    )
+    command = [str(Path(sys.executable).with_name("kubeadm")), "init", "phase", "certs", "ca", f"--rootfs={tmp_path}", "--config=/init.yaml"]
     subprocess.run(command, check=True, capture_output=True)
     assert (tmp_path / "etc/kubernetes/pki/ca.crt").exists()
     assert main(["token", "generate", "--rootfs=/no/such"]) == 1
