@@ -21,9 +21,15 @@ class Compactor:
         self._version, self._revision = 0, 0
 
     async def run(self) -> None:
+        await self.begin()
         while True:
             await asyncio.sleep(self._interval_s)
             await self.tick()
+
+    async def begin(self) -> None:
+        """Upstream spends its first round on this, so that the history grows without end while no server lives for two."""
+        answer = await self._client.range(KEY)
+        self._version, self._revision = int(answer.kvs[0].version) if answer.kvs else 0, int(answer.header.revision)
 
     async def tick(self) -> None:
         """One round: if no other server was here since, compact up to the revision seen last time."""
