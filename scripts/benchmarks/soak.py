@@ -29,6 +29,7 @@ from kubette.machines import client, layout
 ROUNDS, COUNTS = 24, 3  # counts that stand for one moment
 ROUND_S_MIN = 20.0
 CHANGE_EVERY_S, REST_S = 2.0, 5.0
+CHANGES_BETWEEN_SWEEPS = 10
 GROWTH_MAX = 0.05
 SYSTEM = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "containerd", "coredns", "init")
 
@@ -81,6 +82,12 @@ async def change(api: rest.Client, rng: random.Random, turn: int) -> None:
                 await api.delete(resources.PODS, "default", pod["metadata"]["name"])
 
 
+async def sweep_events(api: rest.Client) -> None:
+    """They would pile up: each new leader of etcd gives every lease its whole time again, and an event's is an hour."""
+    for namespace in ("default", "kube-system"):
+        await api.delete_collection(resources.EVENTS, namespace)
+
+
 def load(where: site.Site, seed: int) -> site.Work:
     async def work(stop: asyncio.Event, begun: Callable[[], None]) -> None:
         rng = random.Random(seed)
@@ -93,6 +100,9 @@ def load(where: site.Site, seed: int) -> site.Work:
             for turn in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
                 with contextlib.suppress(*rest.FAILURES):
                     await change(api, rng, turn)
+                with contextlib.suppress(*rest.FAILURES):
+                    if turn % CHANGES_BETWEEN_SWEEPS == 0:
+                        await sweep_events(api)
                 await asyncio.sleep(CHANGE_EVERY_S)
 
     return work
