@@ -1,5 +1,6 @@
 """The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and what `kubette up` adds."""
 
+import functools
 from string import Template
 from typing import Any
 
@@ -9,9 +10,13 @@ from kubette.kubeadm.config import Cluster
 from kubette.stdx import go_yaml, mappings
 
 
+@functools.cache
+def templates() -> dict[str, Template]:
+    return {path.stem: Template(path.read_text()) for path in (shipped_files.MANIFESTS / "addons").glob("*.yaml")}
+
+
 def _objects(name: str, values: dict[str, str]) -> list[dict[str, Any]]:
-    path = shipped_files.MANIFESTS / "addons" / f"{name}.yaml"
-    return [document for document in go_yaml.load_all(Template(path.read_text()).substitute(values)) if document]
+    return [document for document in go_yaml.load_all(templates()[name].substitute(values)) if document]
 
 
 def coredns(cluster: Cluster) -> list[dict[str, Any]]:

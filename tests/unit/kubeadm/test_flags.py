@@ -99,6 +99,11 @@ def test_rootfs_is_where_everything_is_written(tmp_path: Path, capsys: pytest.Ca
     command = [str(Path(sys.executable).with_name("kubeadm")), "init", "phase", "certs", "ca", f"--rootfs={tmp_path}", "--config=/init.yaml"]
     subprocess.run(command, check=True, capture_output=True)
     assert (tmp_path / "etc/kubernetes/pki/ca.crt").exists()
+    for output in ("yaml", "jsonpath={.images[0]}", "go-template={{index .images 0}}"):
+        listing = [command[0], "config", "images", "list", "--config=/init.yaml", f"--rootfs={tmp_path}", f"--output={output}"]
+        assert "kube-apiserver" in subprocess.run(listing, check=True, capture_output=True, text=True).stdout
+    printing = [*command[:3], "addon", "coredns", "--print-manifest", *command[-2:]]
+    assert "kind: Deployment" in subprocess.run(printing, check=True, capture_output=True, text=True).stdout
     assert main(["token", "generate", "--rootfs=/no/such"]) == 1
     assert "unable to chroot to /no/such: no such file or directory" in capsys.readouterr().err
 

@@ -26,6 +26,7 @@ _BESIDE_CONFIG = {
     "kubeconfig",
     "kubeconfig-dir",
     "node-name",
+    "print-manifest",
     "skip-certificate-key-print",
     "skip-phases",
     "skip-token-print",
