@@ -25,6 +25,7 @@ from kubette.cli.check.etcd_server import EtcdServer
 from kubette.cli.check.servers import NoAnswer, Server
 from kubette.cli.errors import CommandError
 from kubette.client import resources, rest
+from kubette.etcd_client import EtcdError
 from kubette.stdx.tasks import Scope
 
 WRITE_EVERY_S = 0.05
@@ -33,6 +34,7 @@ STEADY_WRITES = 20  # acknowledged in a row: the cluster is well
 MANAGERS = ("kube-controller-manager", "kube-scheduler")
 LEASE_FLAGS = ("--leader-elect-lease-duration=5s", "--leader-elect-renew-deadline=3.5s", "--leader-elect-retry-period=1s")
 BYSTANDERS = 2
+ROUNDS_BETWEEN_COMPACTIONS = 8  # some five minutes
 
 
 class Figure(NamedTuple):
@@ -124,6 +126,7 @@ class Killer:
 
     def __init__(self, where: site.Site, api: rest.Client) -> None:
         self._site, self._api, self._chaos = where, api, Chaos(where.place)
+        self._revision = 0
 
     async def etcd(self, _: int) -> float:
         everywhere = self._site.etcd._replace(urls=tuple(random.sample(self._site.etcd.urls, len(self._site.etcd.urls))))
@@ -171,6 +174,14 @@ class Killer:
         yield fault.time
         await asyncio.to_thread(fault.heal)
 
+    async def compact(self) -> None:
+        """As an API server would, of which none lives long enough here: up to where the history stood the last time."""
+        async with self._site.etcd.client(timeout_s=30.0) as etcd:
+            with contextlib.suppress(EtcdError):  # one has after all
+                earlier, self._revision = self._revision, (await etcd.range(b"/")).header.revision
+                if earlier:
+                    await etcd.compact(earlier)
+
     async def start_bystanders(self) -> None:
         """Pods that have to outlive every kill."""
 
@@ -216,6 +227,8 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
                 before, began = killer.bystanders(), time.monotonic()
                 try:
                     for turn in itertools.takewhile(lambda _: not stop.is_set() and time.monotonic() - began < limit_s, range(kills)):
+                        if turn % ROUNDS_BETWEEN_COMPACTIONS == 0:
+                            await killer.compact()
                         for kind in only:
                             await asyncio.sleep(random.random())  # not in step with any timer
                             times[kind].append(await getattr(killer, kind)(turn))
