@@ -6,8 +6,10 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+import yaml
 
 from harness.cluster import Cluster
+from harness.documentation import ROOT
 from harness.eventually import eventually
 
 CONFIG = """
@@ -44,6 +46,20 @@ def test_a_scale_test_rolls_out_and_reports(large: Cluster, tmp_path: Path) -> N
     assert ("PATCH", "pods/status") in [(call["verb"], call["resource"]) for call in report["calls"]]
     assert len(ElementTree.parse(tmp_path / "plot.svg").findall("{*}polyline")) == 4
     assert "hollow-" not in large.kubectl("get", "pods", "--namespace=kube-system", "-o", "wide")
+
+
+@pytest.mark.more
+def test_a_tenth_of_the_density_test_rolls_out(large: Cluster, tmp_path: Path) -> None:
+    density, smoke = (yaml.safe_load((ROOT / "manifests/scale" / name).read_text()) for name in ("density.yaml", "smoke.yaml"))
+    density["limits"] = smoke["limits"]  # no test judges the machine's speed
+    density["objects"]["web"]["spec"]["replicas"] //= 10
+    for step in density["steps"]:
+        step["pods"] //= 10
+    density["steps"][-1]["count"] //= 10
+    (file := tmp_path / "tenth.yaml").write_text(json.dumps(density))
+    large("scale-test", str(file), f"--report-dir={tmp_path}", timeout_s=500)
+    assert [step["ready"] for step in json.loads((tmp_path / "report.json").read_text())["steps"]] == [100, 1000, 1010]
+    assert large.kubectl("get", "nodes").count(" Ready ") == 101
 
 
 def test_a_step_that_does_not_arrive_fails_the_scale_test(large: Cluster, tmp_path: Path) -> None:
