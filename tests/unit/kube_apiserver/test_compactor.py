@@ -1,5 +1,7 @@
 """Servers that take turns at compacting, over an etcd that has one key."""
 
+import pytest
+
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.kube_apiserver.compactor import Compactor
@@ -45,3 +47,17 @@ async def test_of_several_servers_one_compacts_and_another_takes_over():
         for server in alive:
             await server.tick()
     assert etcd.compacted == [100, 200, 300]
+
+
+async def test_the_first_round_of_a_running_server_compacts():
+    class Stopped(Exception):
+        pass
+
+    class Once(Etcd):
+        async def compact(self, revision):
+            raise Stopped
+
+    etcd = Once()
+    with pytest.raises(Stopped):
+        await Compactor(etcd, 0).run()
+    assert etcd.version == 1
