@@ -37,7 +37,7 @@ def waits(folder: Path, count: int, test_s: float, boots_ahead: bool) -> list[fl
 
 def measure(quick: bool) -> bool:
     count = 1 if quick else 5
-    print(f"1 control plane, 2 workers, {os.cpu_count()} cores; load average {os.getloadavg()[0]:.1f} before the start", flush=True)
+    print(f"1 control plane, no worker, {os.cpu_count()} cores; load average {os.getloadavg()[0]:.1f} before the start", flush=True)
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
         first, *booted = waits(Path(folder), 1 + count, 0.0, boots_ahead=False)
         _, *ahead = waits(Path(folder), 1 + count, TEST_S, boots_ahead=True)
