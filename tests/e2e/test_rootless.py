@@ -66,6 +66,9 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
         else:
             shutil.copy(source, checkout / part)
     subprocess.run(["chown", "-R", f"{USER}:", str(home)], check=True)
+    # As an administrator may have installed them, with a generous umask.
+    for change in (["chown", "-R", "root:"], ["chmod", "-R", "g+w"]):
+        subprocess.run([*change, checkout / "components/kubette/systemd"], check=True)
     environment = ["env", "-C", str(home), "-u", "VIRTUAL_ENV", f"HOME={home}", f"USER={USER}", "KUBETTE_PIP_ARGS=--no-compile"]
     cluster = new_cluster(
         "rootless",
@@ -109,6 +112,12 @@ def test_an_ordinary_user_has_a_whole_cluster(mine: Cluster) -> None:
     assert "kube-apiserver" not in listing
     supervisor = mine.status()["pid"]
     assert psutil.Process(supervisor).username() == USER
+
+
+def test_the_units_are_roots_alone_whoever_installed_kubette(mine: Cluster) -> None:
+    seen = mine.on("node01", "find", "/usr/lib/systemd/system", "-printf", r"%y %u:%g %m\n")
+    assert set(seen.splitlines()) == {"d root:root 755", "f root:root 644"}
+    assert "[PASS] 4.1.2 " in mine("audit", "cis", "4.1")
 
 
 def test_deployment_service_logs_exec_and_node_port(mine: Cluster) -> None:

@@ -72,6 +72,11 @@ class Layout:
         return self.root / "programs"
 
     @property
+    def units(self) -> Path:
+        """Our unit files, as the machines' /usr/lib/systemd/system shows them. They are made anew with the programs."""
+        return self.programs / "usr/lib/systemd/system"
+
+    @property
     def python(self) -> Path:
         """A virtual environment, where that of the installation is not enough (`own_python`)."""
         return self.root / "python"

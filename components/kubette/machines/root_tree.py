@@ -111,6 +111,18 @@ def _copy_public(source: Path, target: Path) -> None:
             shutil.copy2(source, target, follow_symlinks=False)
 
 
+def write_units(target: Path) -> None:
+    """As packages install them. The package's own have the owner and the umask of whoever installed kubette: to a user's machines, root's files are nobody's."""
+    for source in [shipped_files.UNITS, *sorted(shipped_files.UNITS.rglob("*"))]:
+        copy = target / source.relative_to(shipped_files.UNITS)
+        if source.is_dir():
+            copy.mkdir(parents=True, exist_ok=True)
+            copy.chmod(0o755)
+        else:
+            shutil.copyfile(source, copy)
+            copy.chmod(0o644)
+
+
 def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock: Path) -> None:
     """Put the tree together and make it the root. Called by the machine's PID 1, in its own mount and pid namespaces."""
     namespaces.make_mounts_private()
@@ -121,7 +133,7 @@ def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock
     _system_directories(root)
     _lay_programs(root, place.programs, own_bin_fd)
     os.close(own_bin_fd)
-    _unit_files(root)
+    _unit_files(root, place.units)
     # Before the trees: Python or the state may well live under the host's /tmp.
     _fresh_directories(root)
     for tree in interpreter.trees():
@@ -194,10 +206,9 @@ def _is_older_program(path: Path) -> bool:
     return head.startswith(b"#!") and b"kubette" in head
 
 
-def _unit_files(root: Path) -> None:
+def _unit_files(root: Path, units: Path) -> None:
     """Our unit files in place of the host's, whose services are none of the machine's."""
-    units, target = shipped_files.UNITS, root / "usr/lib/systemd/system"
-    if units.is_dir() and target.is_dir():
+    if (target := root / "usr/lib/systemd/system").is_dir():
         namespaces.bind(units, target, read_only=True)
 
 

@@ -20,7 +20,22 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
-from kubette.machines import cgroups, doors, gateway, image_door, layout, machine, namespaces, network, power, processes, programs, spec, ssh_door
+from kubette.machines import (
+    cgroups,
+    doors,
+    gateway,
+    image_door,
+    layout,
+    machine,
+    namespaces,
+    network,
+    power,
+    processes,
+    programs,
+    root_tree,
+    spec,
+    ssh_door,
+)
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.power import State
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -131,6 +146,7 @@ class Supervisor:
         namespaces.adopt_orphans()
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
         programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
+        root_tree.write_units(self._layout.units)
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(self._cluster.name)
         self._switch_fd = _make_switch(self._cluster)
         for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
