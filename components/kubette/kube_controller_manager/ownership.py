@@ -34,10 +34,9 @@ def claim(owner: Object, selector: Selector, candidates: Iterable[Object]) -> Cl
         if ref is not None:
             if ref.get("uid") != owner_uid:
                 continue
-            if matches or going:
-                if matches:
-                    claims.owned.append(child)
-            else:
+            if matches:
+                claims.owned.append(child)
+            elif not going:
                 claims.release.append(child)
         elif matches and not going and not meta.is_being_deleted(child):
             claims.adopt.append(child)
@@ -52,6 +51,9 @@ def adoption_patch(owner: Object, api_version: str, kind: str, child: Object, fi
     return {"metadata": metadata}
 
 
-def release_patch(owner: Object, child: Object) -> Object:
-    """A strategic merge patch that takes the owner's reference away."""
-    return {"metadata": {"ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}], "uid": meta.uid(child)}}
+def release_patch(owner: Object, child: Object, finalizers: tuple[str, ...] = ()) -> Object:
+    """A strategic merge patch that takes the owner's reference and its finalizers away."""
+    metadata: Object = {"ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}], "uid": meta.uid(child)}
+    if finalizers:
+        metadata["$deleteFromPrimitiveList/finalizers"] = list(finalizers)
+    return {"metadata": metadata}

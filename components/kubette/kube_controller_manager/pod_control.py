@@ -7,6 +7,7 @@ from typing import Any
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.selectors import Selector
 from kubette.client import events, resources
+from kubette.client.controller import NotYetError
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kube_controller_manager import ownership
@@ -36,56 +37,65 @@ class PodControl:
                 created = await self._client.create(resources.PODS, namespace, pod)
         except FAILURES as error:
             # In a namespace that is going away, failing is what must happen.
-            if not _is_namespace_terminating(error):
+            if not is_namespace_terminating(error):
                 self._recorder.event(owner, events.WARNING, "FailedCreate", f"Error creating: {error}")
             raise
         self._recorder.event(owner, events.NORMAL, "SuccessfulCreate", f"Created pod: {meta.name(created)}")
         return created
 
-    async def delete(self, owner: Object, pod: Object) -> None:
-        """A pod that is gone already counts as deleted."""
+    async def delete(self, owner: Object, pod: Object) -> bool:
+        """Return False if the pod was already gone."""
         try:
             async with self._writing:
                 await self._client.delete(resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod))
         except FAILURES as error:
             if status.is_not_found(error):
-                return
+                return False
             self._recorder.event(owner, events.WARNING, "FailedDelete", f"Error deleting: {error}")
             raise
         self._recorder.event(owner, events.NORMAL, "SuccessfulDelete", f"Deleted pod: {meta.name(pod)}")
+        return True
 
 
-def _is_namespace_terminating(error: BaseException) -> bool:
+def is_namespace_terminating(error: BaseException) -> bool:
     if not isinstance(error, status.ApiError):
         return False
     return any(cause.get("reason") == "NamespaceTerminating" for cause in error.details.get("causes") or ())
 
 
 async def claim(
-    client: Client, resource: Resource, owner_resource: Resource, owner: Object, selector: Selector, candidates: Iterable[Object]
+    client: Client,
+    resource: Resource,
+    owner_resource: Resource,
+    owner: Object,
+    selector: Selector,
+    candidates: Iterable[Object],
+    finalizers: tuple[str, ...] = (),
 ) -> list[Object]:
     """The owner's children among the candidates, after adopting orphans and releasing what no longer matches.
 
     Before the first adoption the owner is read from the server: a cached owner may have been deleted (and recreated) meanwhile.
+    Then NotYetError is raised, because a sync without the orphans would replace them. `finalizers` come and go with the ownership.
     """
     claims = ownership.claim(owner, selector, candidates)
     owned = list(claims.owned)
     for child in claims.release:
         try:
-            await client.patch(resource, meta.namespace(child), meta.name(child), ownership.release_patch(owner, child), PatchType.STRATEGIC)
+            patch = ownership.release_patch(owner, child, finalizers)
+            await client.patch(resource, meta.namespace(child), meta.name(child), patch, PatchType.STRATEGIC)
         except status.ApiError as error:
             if error.code not in (404, 422):  # gone, or another object of that name
                 raise
     if claims.adopt:
         fresh = await client.get(owner_resource, meta.namespace(owner), meta.name(owner))
         if meta.uid(fresh) != meta.uid(owner) or meta.is_being_deleted(fresh):
-            return owned
+            raise NotYetError(f"cannot adopt for {owner_resource.kind} {meta.key(owner)}: it has just been deleted")
         for child in claims.adopt:
-            patch = ownership.adoption_patch(owner, owner_resource.api_version, owner_resource.kind, child)
+            patch = ownership.adoption_patch(owner, owner_resource.api_version, owner_resource.kind, child, finalizers)
             try:
                 owned.append(await client.patch(resource, meta.namespace(child), meta.name(child), patch, PatchType.STRATEGIC))
             except status.ApiError as error:
-                if error.code not in (404, 422):
+                if not status.is_not_found(error):
                     raise
     return owned
 

@@ -1,5 +1,6 @@
 """Pure: what every workload controller asks of pods: active, ready, available, and which to delete first (controller_utils.go)."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, timestamps
@@ -47,6 +48,24 @@ def is_available(pod: Object, min_ready_s: int, now: float) -> bool:
     return since is not None and since + min_ready_s <= now
 
 
+def next_available_in_s(all_pods: Iterable[Object], min_ready_s: int, now: float) -> float | None:
+    """Return how soon the next ready pod will have been ready long enough, or None if no pod is waiting for that."""
+    if min_ready_s == 0:
+        return None
+    moments = [since + min_ready_s for since in map(ready_since, all_pods) if since is not None]
+    return min((moment - now for moment in moments if moment > now), default=None)
+
+
+def sidecar_statuses(pod: Object) -> list[Object]:
+    init_containers = spec(pod).get("initContainers") or ()
+    names = {container["name"] for container in init_containers if container.get("restartPolicy") == "Always"}
+    return [container for container in status(pod).get("initContainerStatuses") or () if container["name"] in names]
+
+
+def _sidecar_restarts(pod: Object) -> int:
+    return max((int(container.get("restartCount") or 0) for container in sidecar_statuses(pod)), default=0)
+
+
 def restarts(pod: Object) -> int:
     return max((int(c.get("restartCount") or 0) for c in status(pod).get("containerStatuses") or ()), default=0)
 
@@ -70,8 +89,23 @@ def deletion_rank(pod: Object, pods_on_node: int, now: float) -> tuple[Any, ...]
         -pods_on_node,
         -_age_rank(since, now),
         -restarts(pod),
+        -_sidecar_restarts(pod),
         -_age_rank(timestamps.parse_time(created) if created else None, now),
-        meta.name(pod),
+        meta.uid(pod),
+    )
+
+
+def progress_rank(pod: Object) -> tuple[Any, ...]:
+    """The sort key by which a Job deletes pods. Unlike `deletion_rank`, it knows no cost and no crowding, and compares exact times."""
+    created = meta.creation_timestamp(pod)
+    return (
+        bool(spec(pod).get("nodeName")),
+        {"Pending": 0, "Unknown": 1}.get(phase(pod), 2),
+        is_ready(pod),
+        -(ready_since(pod) or float("inf")),
+        -restarts(pod),
+        -_sidecar_restarts(pod),
+        -(timestamps.parse_time(created) if created else float("inf")),
     )
 
 
@@ -82,8 +116,8 @@ def _age_rank(moment: float | None, now: float) -> float:
     """
     if moment is None:
         return float("inf")
-    seconds = max(0.0, now - moment)
-    return -float(int(seconds).bit_length())
+    nanoseconds = int(max(0.0, now - moment) * 1e9)
+    return -float(nanoseconds.bit_length())
 
 
 def from_template(template: Object, owner_reference: Object, name_prefix: str) -> Object:

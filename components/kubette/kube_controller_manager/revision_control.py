@@ -1,4 +1,4 @@
-"""Carrying out `revisions.py`: finding or making the revision of a template, and forgetting old ones."""
+"""Carrying out `revisions.py`: finding or making the revision of a template, and deleting old ones."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -13,17 +13,19 @@ Object = dict[str, Any]
 
 
 async def current_revision(client: Client, resource: Resource, owner: Object, data: Object, known: Sequence[Object]) -> Object:
-    """The revision of `data`: an equal one (made the newest if it is not), or a new one."""
+    """Return the revision of `data`: an equal one, which is renumbered if it is not the newest, or a new one."""
     number = revisions.next_number(known)
     equal = revisions.find_equal(known, data)
     if equal:
         newest = equal[-1]
-        if int(newest.get("revision") or 0) == number - 1:
+        if newest is revisions.oldest_first(known)[-1]:
             return newest
-        body = {"apiVersion": "apps/v1", "kind": "ControllerRevision", **newest, "revision": number}
-        return await client.update(resources.CONTROLLERREVISIONS, body)
-    labels = ((objects.spec(owner).get("template") or {}).get("metadata") or {}).get("labels") or {}
+        return await client.update(resources.CONTROLLERREVISIONS, {**newest, "revision": number})
+    labels = meta.labels(objects.spec(owner)["template"])
     collision_count = objects.status(owner).get("collisionCount")
+    if resource is resources.STATEFULSETS:
+        # Its first status says 0. That must not change the name of a revision that the cache does not show yet.
+        collision_count = collision_count or 0
     made = revisions.new_revision(owner, resource.api_version, resource.kind, data, number, labels, collision_count)
     try:
         return await client.create(resources.CONTROLLERREVISIONS, meta.namespace(owner), made)
@@ -31,10 +33,10 @@ async def current_revision(client: Client, resource: Resource, owner: Object, da
         if not status.is_already_exists(error):
             raise
         existing = await client.get(resources.CONTROLLERREVISIONS, meta.namespace(owner), meta.name(made))
-        if revisions.find_equal([existing], data) and meta.is_controlled_by(existing, owner):
-            return existing  # our own earlier attempt, not in the cache yet
-        count = int(collision_count or 0) + 1
-        await client.update(resource, objects.with_status(owner, {**objects.status(owner), "collisionCount": count}), "status")
+        if revisions.find_equal([existing], data):
+            return existing
+        collided = {**objects.status(owner), "collisionCount": int(collision_count or 0) + 1}
+        await client.update(resource, objects.with_status(owner, collided), "status")
         raise
 
 

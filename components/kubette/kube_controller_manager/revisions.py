@@ -10,6 +10,7 @@ from kubette.apimachinery import meta, names
 Object = dict[str, Any]
 
 HASH_LABEL = "controller-revision-hash"
+STATEFUL_HASH_LABEL = "controller.kubernetes.io/hash"  # on the revisions of a StatefulSet, but not on its pods
 
 
 def canonical(data: Any) -> Any:
@@ -39,16 +40,25 @@ def new_revision(
 ) -> Object:
     """A revision named after its content."""
     hash_value = hash_data(data, collision_count)
+    hash_label = STATEFUL_HASH_LABEL if kind == "StatefulSet" else HASH_LABEL
     metadata: Object = {
         "name": f"{meta.name(owner)[:223]}-{hash_value}",
         "namespace": meta.namespace(owner),
-        "labels": {**labels, HASH_LABEL: hash_value},
+        "labels": {**labels, hash_label: hash_value},
         "ownerReferences": [meta.controller_reference(owner, api_version, kind)],
     }
-    annotations = {k: v for k, v in meta.annotations(owner).items() if k != "kubectl.kubernetes.io/last-applied-configuration"}
-    if annotations:
-        metadata["annotations"] = annotations
+    if meta.annotations(owner):
+        metadata["annotations"] = meta.annotations(owner)
     return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": metadata, "data": canonical(data), "revision": number}
+
+
+def hash_of(revision: Object) -> str:
+    """Return what the pods of a DaemonSet's revision are labelled with."""
+    return meta.labels(revision).get(HASH_LABEL) or meta.name(revision)
+
+
+def history_limit(owner: Object) -> int:
+    return int((owner.get("spec") or {}).get("revisionHistoryLimit", 10))
 
 
 def next_number(revisions: Sequence[Object]) -> int:
@@ -66,6 +76,8 @@ def find_equal(revisions: Sequence[Object], data: Object) -> list[Object]:
 
 
 def surplus(revisions: Sequence[Object], live_names: set[str], limit: int) -> list[Object]:
-    """What to forget: the oldest beyond the limit, never one that is in use."""
+    """What to forget: the oldest beyond the limit, never one that is in use. A negative limit keeps all."""
+    if limit < 0:
+        return []
     unused = [r for r in oldest_first(revisions) if meta.name(r) not in live_names]
     return unused[: max(0, len(unused) - limit)]

@@ -1,80 +1,91 @@
 """Carries out the plans for DaemonSets."""
 
-import asyncio
+from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import meta, selectors
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.informer import Handler
+from kubette.client.informer import Handler, Informer
 from kubette.client.store import by_namespace, key_of
-from kubette.kube_controller_manager import expectations, objects, pod_control, revision_control, revisions
+from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods, revision_control, revisions
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.daemonset import nodes, plan
+from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
+from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.stdx.backoff import Backoff
 
 Object = dict[str, Any]
 
-NAMESPACE = "namespace"
 FAILED_POD_BACKOFF = Backoff(base_s=1.0, cap_s=900.0)
+
+
+@dataclass(frozen=True, slots=True)
+class _Failures:
+    """How often the pod of one set has failed on one node, and when the next failed pod may be deleted."""
+
+    count: int = 0
+    allowed_at: float = 0.0
 
 
 class DaemonSetController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("daemon-set-controller")
         self._recorder = context.recorder("daemonset-controller", self._client)
-        self._control = pod_control.PodControl(self._client, self._recorder)
         self._clock = context.clock
         self._expectations = expectations.Expectations()
-        self._failures: dict[tuple[str, str], tuple[int, float]] = {}  # (uid of the set, node) -> failures, next allowed kill
+        self._batches = PodBatches(pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock)
+        self._failures: dict[str, _Failures] = {}
         self._sets = context.informer(resources.DAEMONSETS, {NAMESPACE: by_namespace})
-        self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
+        self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
         self._nodes = context.informer(resources.NODES)
-        self._revisions = context.informer(resources.CONTROLLERREVISIONS, {NAMESPACE: by_namespace})
+        self._revisions = context.informer(resources.CONTROLLERREVISIONS, {OWNER: owners.by_owner})
         caches = (self._sets, self._pods, self._nodes, self._revisions)
         self._controller = context.controller("daemonset", self.reconcile, caches, context.options.concurrent_daemonset_syncs)
-        self._sets.on_change(lambda daemon_set: self._enqueue_soon(key_of(daemon_set)))
+        self._sets.on_change(self._enqueue_soon)
+        self._sets.add_handler(Handler(on_delete=lambda daemon_set: self._expectations.forget(key_of(daemon_set))))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
+        self._revisions.on_change(self._child_changed)
         self._nodes.add_handler(Handler(self._node_added, self._node_updated, lambda _: self._enqueue_all()))
 
     async def run(self) -> None:
         await self._controller.run()
 
-    def _owner_key(self, pod: Object) -> str | None:
-        ref = meta.controller_of(pod)
-        if ref is None or ref.get("kind") != "DaemonSet":
-            return None
-        key = f"{meta.namespace(pod)}/{ref['name']}"
-        daemon_set = self._sets.get(key)
-        return key if daemon_set is not None and meta.uid(daemon_set) == ref.get("uid") else None
+    def _child_changed(self, child: Object) -> None:
+        for daemon_set in owners.concerned(self._sets, child):
+            self._enqueue_soon(daemon_set)
 
     def _pod_added(self, pod: Object) -> None:
-        key = self._owner_key(pod)
-        if key is not None:
-            self._expectations.creation_observed(key)
-            self._enqueue_soon(key)
+        daemon_set = owners.controller_of(self._sets, pod)
+        if daemon_set is not None:
+            self._expectations.creation_observed(key_of(daemon_set))
+        self._child_changed(pod)
 
     def _pod_updated(self, old: Object, new: Object) -> None:
-        for key in {k for k in (self._owner_key(old), self._owner_key(new)) if k is not None}:
-            self._enqueue_soon(key)
+        if meta.controller_of(old) != meta.controller_of(new):
+            self._child_changed(old)
+        if meta.is_being_deleted(new):
+            self._pod_deleted(new)  # A pod on a lost node may never be gone.
+        else:
+            self._child_changed(new)
 
     def _pod_deleted(self, pod: Object) -> None:
-        key = self._owner_key(pod)
-        if key is not None:
-            self._expectations.deletion_observed(key, key_of(pod))
-            self._enqueue_soon(key)
+        daemon_set = owners.controller_of(self._sets, pod)
+        if daemon_set is not None:
+            self._expectations.deletion_observed(key_of(daemon_set), key_of(pod))
+            self._enqueue_soon(daemon_set)
 
-    def _enqueue_soon(self, key: str) -> None:
-        self._controller.enqueue_after(key, pod_control.settling_s(len(self._nodes.store)))
+    def _enqueue_soon(self, daemon_set: Object) -> None:
+        self._controller.enqueue_after(key_of(daemon_set), pod_control.settling_s(len(self._nodes.store)))
 
     def _enqueue_all(self) -> None:
         for daemon_set in self._sets.list():
-            self._enqueue_soon(key_of(daemon_set))
+            self._enqueue_soon(daemon_set)
 
     def _node_added(self, node: Object) -> None:
         for daemon_set in self._sets.list():
             if nodes.should_run(daemon_set, node)[0]:
-                self._enqueue_soon(key_of(daemon_set))
+                self._enqueue_soon(daemon_set)
 
     def _node_updated(self, old: Object, new: Object) -> None:
         # Heartbeats change neither labels nor taints, and come all the time.
@@ -82,7 +93,7 @@ class DaemonSetController:
             return
         for daemon_set in self._sets.list():
             if nodes.should_run(daemon_set, old) != nodes.should_run(daemon_set, new):
-                self._enqueue_soon(key_of(daemon_set))
+                self._enqueue_soon(daemon_set)
 
     async def reconcile(self, key: str) -> Result:
         daemon_set = self._sets.get(key)
@@ -92,87 +103,86 @@ class DaemonSetController:
         daemon_set = {"apiVersion": "apps/v1", "kind": "DaemonSet", **daemon_set}
         selector = selectors.from_label_selector(objects.spec(daemon_set).get("selector"))
         if selector.empty:
-            self._recorder.event(
-                daemon_set, events.WARNING, "SelectingAll", "This daemon set is selecting all pods. A non-empty selector is required."
-            )
+            message = "This daemon set is selecting all pods. A non-empty selector is required."
+            self._recorder.event(daemon_set, events.WARNING, "SelectingAll", message)
             return DONE
         if meta.is_being_deleted(daemon_set):
             return DONE
-        known = [r for r in self._revisions.store.by_index(NAMESPACE, meta.namespace(daemon_set)) if meta.is_controlled_by(r, daemon_set)]
-        current = await revision_control.current_revision(self._client, resources.DAEMONSETS, daemon_set, plan.template_data(daemon_set), known)
-        revision_hash = meta.labels(current).get(revisions.HASH_LABEL, "")
-        owned = await self._claim(daemon_set, selector)
-        error: BaseException | None = None
-        wait_s: float | None = None
-        if self._expectations.satisfied(key, self._clock.monotonic()):
-            decided = plan.plan_manage(daemon_set, self._nodes.list(), owned)
-            wait_s = self._hold_back_failing(daemon_set, decided)
-            error = await self._carry_out(key, daemon_set, decided, revision_hash)
-            if error is None and not decided.create and not decided.delete:
-                decided = plan.plan_update(daemon_set, self._nodes.list(), owned, revision_hash, self._clock.wall())
-                error = await self._carry_out(key, daemon_set, decided, revision_hash)
-                live = {meta.name(current)} | {self._revision_name(p, known) for p in owned}
-                limit = int(objects.spec(daemon_set).get("revisionHistoryLimit", 10))
-                await revision_control.forget(self._client, revisions.surplus(known, live, limit))
-        found = plan.new_status(daemon_set, self._nodes.list(), owned, revision_hash, self._clock.wall())
-        if not plan.same_status(daemon_set, found):
-            shown = objects.without_zeros(found, "updatedNumberScheduled", "numberAvailable", "numberUnavailable")
-            await self._client.update(resources.DAEMONSETS, objects.with_status(daemon_set, shown), "status")
+        known = await self._claim(daemon_set, selector, self._revisions)
+        data = plan.template_data(daemon_set)
+        current = await revision_control.current_revision(self._client, resources.DAEMONSETS, daemon_set, data, known)
+        revision_hash = revisions.hash_of(current)
+        # Asked before the pods are read: an event in between would make an old list look complete.
+        is_trusted = self._expectations.satisfied(key, self._clock.monotonic())
+        owned = await self._claim(daemon_set, selector, self._pods)
+        equal = revisions.find_equal(known, data)
+        if len(equal) > 1:
+            await self._merge_revisions(equal[:-1], revision_hash, owned)
+            return DONE  # The deletion of the duplicates brings the next sync.
+        error = None
+        if is_trusted:
+            error = await self._sync_pods(daemon_set, owned, revision_hash)
+            old = [revision for revision in known if meta.name(revision) != meta.name(current)]
+            await revision_control.forget(self._client, plan.surplus_history(daemon_set, old, owned))
+        await self._write_status(daemon_set, owned, revision_hash, is_trusted)
         if error is not None:
             raise error
         min_ready_s = int(objects.spec(daemon_set).get("minReadySeconds") or 0)
-        if min_ready_s and found["numberReady"] != found["numberAvailable"]:
-            return Result(float(min_ready_s))
-        return Result(wait_s)
+        return Result(pods.next_available_in_s(owned, min_ready_s, self._clock.wall()))
 
-    async def _claim(self, daemon_set: Object, selector: selectors.Selector) -> list[Object]:
-        candidates = self._pods.store.by_index(NAMESPACE, meta.namespace(daemon_set))
-        return await pod_control.claim(self._client, resources.PODS, resources.DAEMONSETS, daemon_set, selector, candidates)
+    async def _claim(self, daemon_set: Object, selector: selectors.Selector, children: Informer) -> list[Object]:
+        resource = resources.PODS if children is self._pods else resources.CONTROLLERREVISIONS
+        candidates = owners.candidates(children, daemon_set)
+        return await pod_control.claim(self._client, resource, resources.DAEMONSETS, daemon_set, selector, candidates)
 
-    def _revision_name(self, pod: Object, known: list[Object]) -> str:
-        wanted = meta.labels(pod).get(revisions.HASH_LABEL)
-        return next((meta.name(r) for r in known if meta.labels(r).get(revisions.HASH_LABEL) == wanted), "")
+    async def _merge_revisions(self, duplicates: list[Object], revision_hash: str, owned: list[Object]) -> None:
+        """Several revisions hold the current template. Their pods are relabelled, so that none of them restarts."""
+        hashes = {revisions.hash_of(revision) for revision in duplicates}
+        patch = {"metadata": {"labels": {revisions.HASH_LABEL: revision_hash}}}
+        for pod in owned:
+            if meta.labels(pod).get(revisions.HASH_LABEL) in hashes:
+                await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch)
+        await revision_control.forget(self._client, duplicates)
 
-    def _hold_back_failing(self, daemon_set: Object, decided: plan.Plan) -> float | None:
-        """A daemon that fails at once is not killed and remade in a tight loop; answers how long the next has to wait."""
-        wait_s: float | None = None
+    async def _sync_pods(self, daemon_set: Object, owned: list[Object], revision_hash: str) -> BaseException | None:
+        """The update only goes on once every node has the pods that it should have."""
+        all_nodes = self._nodes.list()
+        now = self._clock.wall()
+        decided = plan.plan_manage(daemon_set, all_nodes, owned, revision_hash, now)
+        self._hold_back_failing(daemon_set, decided)
+        for pod in decided.succeeded:
+            message = f"Found succeeded daemon pod {key_of(pod)} on node {nodes.node_of(pod)}, will try to delete it"
+            self._recorder.event(daemon_set, events.NORMAL, "SucceededDaemonPod", message)
+        if not decided.create and not decided.delete:
+            decided = plan.plan_update(daemon_set, all_nodes, owned, revision_hash, now)
+        new_pods = [nodes.new_pod(daemon_set, name, revision_hash) for name in decided.create[: plan.BURST_REPLICAS]]
+        outcome = await self._batches.write(daemon_set, new_pods, decided.delete[: plan.BURST_REPLICAS])
+        return outcome.error
+
+    def _hold_back_failing(self, daemon_set: Object, decided: plan.Plan) -> None:
+        """A daemon that fails at once is not deleted and created again in a tight loop. A new generation starts afresh."""
+        if not decided.failed:
+            return
         now = self._clock.monotonic()
+        forgotten_before = now - FAILED_POD_BACKOFF.cap_s
+        self._failures = {key: failures for key, failures in self._failures.items() if failures.allowed_at > forgotten_before}
+        generation = objects.status(daemon_set).get("observedGeneration")
         for pod in decided.failed:
             node = nodes.node_of(pod)
-            key = (meta.uid(daemon_set), node)
-            failures, allowed_at = self._failures.get(key, (0, 0.0))
-            if now < allowed_at:
+            key = f"{meta.uid(daemon_set)}/{generation}/{node}"
+            failures = self._failures.get(key, _Failures())
+            if now < failures.allowed_at:
                 decided.delete.remove(pod)
-                wait_s = min(wait_s or allowed_at - now, allowed_at - now)
+                self._controller.enqueue_after(key_of(daemon_set), failures.allowed_at - now)
                 continue
-            self._failures[key] = (failures + 1, now + FAILED_POD_BACKOFF.delay(failures))
+            self._failures[key] = _Failures(failures.count + 1, now + FAILED_POD_BACKOFF.delay(failures.count))
             message = f"Found failed daemon pod {key_of(pod)} on node {node}, will try to kill it"
             self._recorder.event(daemon_set, events.WARNING, "FailedDaemonPod", message)
-        return wait_s
 
-    async def _carry_out(self, key: str, daemon_set: Object, decided: plan.Plan, revision_hash: str) -> BaseException | None:
-        if not decided.create and not decided.delete:
-            return None
-        self._expectations.add(key, len(decided.create), [key_of(p) for p in decided.delete], self._clock.monotonic())
-        first: BaseException | None = None
-        remaining = list(decided.create)
-        for size in expectations.slow_start_batches(len(decided.create)):
-            batch, remaining = remaining[:size], remaining[size:]
-            outcomes = await asyncio.gather(*(self._create(daemon_set, n, revision_hash) for n in batch), return_exceptions=True)
-            errors = [o for o in outcomes if isinstance(o, BaseException)]
-            for _ in errors:
-                self._expectations.creation_observed(key)
-            if errors:
-                for _ in remaining:
-                    self._expectations.creation_observed(key)
-                first = errors[0]
-                break
-        outcomes = await pod_control.gather(self._control.delete(daemon_set, p) for p in decided.delete)
-        for pod, outcome in zip(decided.delete, outcomes, strict=True):
-            if isinstance(outcome, BaseException):
-                self._expectations.deletion_observed(key, key_of(pod))
-                first = first or outcome
-        return first
-
-    async def _create(self, daemon_set: Object, node_name: str, revision_hash: str) -> None:
-        await self._control.create(daemon_set, meta.namespace(daemon_set), nodes.new_pod(daemon_set, node_name, revision_hash))
+    async def _write_status(self, daemon_set: Object, owned: list[Object], revision_hash: str, has_acted: bool) -> None:
+        found = plan.new_status(daemon_set, self._nodes.list(), owned, revision_hash, self._clock.wall())
+        if not has_acted:
+            found["observedGeneration"] = objects.status(daemon_set).get("observedGeneration", 0)
+        if not plan.same_status(daemon_set, found):
+            shown = objects.without_zeros(found, "updatedNumberScheduled", "numberAvailable", "numberUnavailable", "observedGeneration")
+            await self._client.update(resources.DAEMONSETS, objects.with_status(daemon_set, shown), "status")

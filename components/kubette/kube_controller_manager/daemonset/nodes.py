@@ -21,6 +21,8 @@ def tolerations(template_spec: Object) -> list[Object]:
         wanted.append((_NODE + "network-unavailable", "NoSchedule"))
     for key, effect in wanted:
         one = {"key": key, "operator": "Exists", "effect": effect}
+        # One that differs only in `tolerationSeconds` is replaced: a daemon is never evicted for these taints.
+        found = [one if one.items() <= old.items() else old for old in found]
         if one not in found:
             found.append(one)
     return found

@@ -1,11 +1,11 @@
 """Pure: which nodes get a pod, which pods go, and the status (daemon_controller.go, update.go)."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import meta
-from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.daemonset.nodes import is_updated, node_of, should_run
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -18,14 +18,41 @@ BURST_REPLICAS = 250
 class Plan:
     create: list[str] = field(default_factory=list)  # node names
     delete: list[Object] = field(default_factory=list)
-    failed: list[Object] = field(default_factory=list)  # of `delete`, those that had failed
+    # Those of `delete` that have ended by themselves.
+    failed: list[Object] = field(default_factory=list)
+    succeeded: list[Object] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class _NodeInUpdate:
+    """The pods of one node that are not being deleted."""
+
+    name: str
+    is_desired: bool
+    new: list[Object]
+    old: list[Object]
 
 
 def by_node(owned: Sequence[Object]) -> dict[str, list[Object]]:
+    """Group pods by node, the oldest bound pod first. A pod that has ended and is being deleted no longer occupies its node."""
     found: dict[str, list[Object]] = {}
-    for pod in owned:
-        found.setdefault(node_of(pod), []).append(pod)
+    for pod in sorted(owned, key=_seniority):
+        is_gone = pods.is_terminal(pod) and meta.is_being_deleted(pod)
+        if node_of(pod) and not is_gone:
+            found.setdefault(node_of(pod), []).append(pod)
     return found
+
+
+def _seniority(pod: Object) -> tuple[bool, str, str]:
+    return not spec(pod).get("nodeName"), meta.creation_timestamp(pod), meta.name(pod)
+
+
+def _staying(here: Sequence[Object]) -> list[Object]:
+    return [pod for pod in here if not meta.is_being_deleted(pod)]
+
+
+def _is_available(daemon_set: Object, pod: Object, now: float) -> bool:
+    return pods.is_available(pod, int(spec(daemon_set).get("minReadySeconds") or 0), now)
 
 
 def template_data(daemon_set: Object) -> Object:
@@ -33,45 +60,53 @@ def template_data(daemon_set: Object) -> Object:
     return {"spec": {"template": {**objects.copy(spec(daemon_set)["template"]), "$patch": "replace"}}}
 
 
-def plan_manage(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object]) -> Plan:
-    """One pod on each node that should have one, none elsewhere."""
+def plan_manage(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str = "", now: float = 0.0) -> Plan:
+    """Plan one pod on each node that should have one, and none elsewhere. The hash and the time matter only to a set that surges."""
     plan = Plan()
     on_nodes = by_node(owned)
-    surge = max_surge(daemon_set, nodes) > 0
+    may_surge = max_surge(daemon_set, nodes) > 0
     for node in nodes:
         run, keep = should_run(daemon_set, node)
         here = on_nodes.pop(meta.name(node), [])
-        if run and not here:
+        if not keep:
+            plan.delete += _staying(here)
+            continue
+        _delete_ended(plan, _staying(here))
+        running = [pod for pod in here if pods.is_active(pod)]
+        # Without a surge, the next pod waits until the one before it is gone.
+        is_occupied = bool(running if may_surge else here)
+        if run and not is_occupied:
             plan.create.append(meta.name(node))
-        elif keep:
-            _tidy(plan, here, surge)
-        else:
-            plan.delete += here
-    # Pods of nodes that do not exist (any more) are the pod garbage collector's, unless they were never bound: no kubelet knows them.
-    plan.delete += [p for name, left in on_nodes.items() if name for p in left if not spec(p).get("nodeName")]
-    plan.delete = [p for p in plan.delete if not meta.is_being_deleted(p)][:BURST_REPLICAS]
-    plan.create = plan.create[:BURST_REPLICAS]
+        plan.delete += _beyond_surge(daemon_set, running, revision_hash, now) if may_surge else running[1:]
+    # Pods of a node that does not exist are left to the pod garbage collector, unless they were never bound.
+    for left in on_nodes.values():
+        plan.delete += [pod for pod in _staying(left) if not spec(pod).get("nodeName")]
     return plan
 
 
-def _tidy(plan: Plan, here: list[Object], surge: bool) -> None:
-    living: list[Object] = []
-    for pod in here:
-        if meta.is_being_deleted(pod):
-            continue
-        if pods.phase(pod) == "Failed":
-            plan.delete.append(pod)
-            plan.failed.append(pod)
-        elif pods.phase(pod) == "Succeeded":
-            plan.delete.append(pod)
-        else:
-            living.append(pod)
-    # The oldest bound pod stays. While surging two are right: the old one and its successor.
-    living.sort(key=lambda p: (not spec(p).get("nodeName"), meta.creation_timestamp(p), meta.name(p)))
-    plan.delete += living[2 if surge else 1 :]
+def _delete_ended(plan: Plan, here: Sequence[Object]) -> None:
+    plan.failed += [pod for pod in here if pods.phase(pod) == "Failed"]
+    plan.succeeded += [pod for pod in here if pods.phase(pod) == "Succeeded"]
+    plan.delete += [pod for pod in here if pods.is_terminal(pod)]
+
+
+def _beyond_surge(daemon_set: Object, running: Sequence[Object], revision_hash: str, now: float) -> list[Object]:
+    """A node keeps one new pod, and one old pod for as long as that is ready and the new one is not available."""
+    new = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) == revision_hash]
+    old = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) != revision_hash]
+    doomed = [*new[1:], *old[1:]]
+    if new and old and (not pods.is_ready(old[0]) or _is_available(daemon_set, new[0], now)):
+        doomed.append(old[0])
+    return doomed
+
+
+def _is_rolling(daemon_set: Object) -> bool:
+    return bool((spec(daemon_set).get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
 
 def _rolling(daemon_set: Object) -> Object:
+    if not _is_rolling(daemon_set):
+        return {}
     return (spec(daemon_set).get("updateStrategy") or {}).get("rollingUpdate") or {}
 
 
@@ -84,87 +119,104 @@ def max_surge(daemon_set: Object, nodes: Sequence[Object]) -> int:
 
 
 def max_unavailable(daemon_set: Object, desired: int) -> int:
-    """At least one, unless surging: else nothing would ever be replaced."""
+    """At least one unless the set surges, or nothing would ever be replaced."""
     value = _scaled(_rolling(daemon_set).get("maxUnavailable", 1), desired)
-    return value if value > 0 or _scaled(_rolling(daemon_set).get("maxSurge", 0), desired) > 0 else 1
+    surge = _scaled(_rolling(daemon_set).get("maxSurge", 0), desired)
+    return 1 if desired > 0 and value == 0 and surge == 0 else value
 
 
 def plan_update(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float) -> Plan:
-    """Old pods to replace now: those that are of no use first, then as many as may be unavailable. With surge: successors first."""
-    plan = Plan()
-    if (spec(daemon_set).get("updateStrategy") or {}).get("type", "RollingUpdate") != "RollingUpdate":
-        return plan
-    desired = [n for n in nodes if should_run(daemon_set, n)[0]]
-    on_nodes, min_ready_s = by_node(owned), int(spec(daemon_set).get("minReadySeconds") or 0)
+    """Plan the next step of a rolling update."""
+    if not _is_rolling(daemon_set):
+        return Plan()
+    desired = [node for node in nodes if should_run(daemon_set, node)[0]]
+    desired_names = {meta.name(node) for node in desired}
+    on_nodes = by_node(owned)
+    states = []
+    for name in sorted(desired_names | on_nodes.keys()):
+        here = _staying(on_nodes.get(name, []))
+        new = [pod for pod in here if is_updated(pod, daemon_set, revision_hash)]
+        old = [pod for pod in here if not is_updated(pod, daemon_set, revision_hash)]
+        states.append(_NodeInUpdate(name, name in desired_names, new, old))
     surge = max_surge(daemon_set, desired)
     if surge > 0:
-        return _plan_surge(daemon_set, desired, on_nodes, revision_hash, surge, min_ready_s, now)
-    unavailable, candidates = 0, []
-    for node in desired:
-        new = [p for p in on_nodes.get(meta.name(node), []) if is_updated(p, daemon_set, revision_hash)]
-        old = [p for p in on_nodes.get(meta.name(node), []) if not is_updated(p, daemon_set, revision_hash)]
-        if new:
-            unavailable += not any(pods.is_available(p, min_ready_s, now) for p in new)
-        elif not old or any(meta.is_being_deleted(p) for p in old):
-            unavailable += 1
-        elif any(pods.is_available(p, min_ready_s, now) for p in old):
-            candidates += old
+        return _plan_surge(daemon_set, states, surge, now)
+    return _plan_replacement(daemon_set, states, max_unavailable(daemon_set, len(desired)), now)
+
+
+def _plan_replacement(daemon_set: Object, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
+    """Delete every old pod that is not available, and as many of the others as there is room for."""
+    plan = Plan()
+    candidates = []
+    for node in states:
+        here = [*node.new, *node.old]
+        if len(here) != 1:
+            room -= 1
+        elif _is_available(daemon_set, here[0], now):
+            candidates += node.old
         else:
-            unavailable += 1
-            plan.delete += old  # not serving anyway
-    room = max(0, max_unavailable(daemon_set, len(desired)) - unavailable)
-    plan.delete += candidates[:room]
+            room -= 1
+            plan.delete += node.old
+    plan.delete += candidates[: max(0, room)]
     return plan
 
 
-def _plan_surge(
-    daemon_set: Object, desired: Sequence[Object], on_nodes: Mapping[str, list[Object]], revision_hash: str, surge: int, min_ready_s: int, now: float
-) -> Plan:
-    plan, surging, candidates = Plan(), 0, []
-    for node in desired:
-        here = [p for p in on_nodes.get(meta.name(node), []) if not meta.is_being_deleted(p)]
-        new = [p for p in here if is_updated(p, daemon_set, revision_hash)]
-        old = [p for p in here if not is_updated(p, daemon_set, revision_hash)]
-        if not old:
+def _plan_surge(daemon_set: Object, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
+    """Start a new pod beside an old one, and delete the old one when the new one is available."""
+    plan = Plan()
+    candidates = []
+    retiring = []  # available old pods on nodes that get no new one
+    available = 0
+    for node in states:
+        if len(node.new) > 1 or len(node.old) > 1:
+            room -= 1
             continue
-        if any(pods.is_available(p, min_ready_s, now) for p in new):
-            plan.delete += old
-        elif new:
-            surging += 1
-        elif any(pods.is_available(p, min_ready_s, now) for p in old):
-            candidates.append(meta.name(node))
+        serves = any(_is_available(daemon_set, pod, now) for pod in node.old or node.new)
+        available += serves
+        if not node.old:
+            continue
+        if node.new and not _is_available(daemon_set, node.new[0], now):
+            room -= 1
+        elif node.new or not (serves or node.is_desired):
+            plan.delete += node.old
+        elif not serves:
+            plan.create.append(node.name)
+        elif node.is_desired:
+            candidates.append(node.name)
         else:
-            plan.create.append(meta.name(node))
-    plan.create += candidates[: max(0, surge - surging)]
+            retiring += node.old
+    spare = available - sum(node.is_desired for node in states)
+    plan.delete += retiring[: max(0, spare)]
+    plan.create += candidates[: max(0, room)]
     return plan
+
+
+def surplus_history(daemon_set: Object, old: Sequence[Object], owned: Sequence[Object]) -> list[Object]:
+    """Return the old revisions to delete. Those that pods still use count against the limit, but they stay."""
+    live = {meta.labels(pod).get(revisions.HASH_LABEL) for pod in owned}
+    unused = [revision for revision in revisions.oldest_first(old) if revisions.hash_of(revision) not in live]
+    return unused[: max(0, len(old) - revisions.history_limit(daemon_set))]
 
 
 def new_status(daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float) -> Object:
     on_nodes = by_node(owned)
-    min_ready_s = int(spec(daemon_set).get("minReadySeconds") or 0)
-    desired = current = misscheduled = ready = available = updated = 0
+    desired = 0
+    misscheduled = 0
+    scheduled = []
     for node in nodes:
-        run, _ = should_run(daemon_set, node)
         here = on_nodes.get(meta.name(node), [])
-        if not run:
-            misscheduled += bool(here)
-            continue
-        desired += 1
-        if not here:
-            continue
-        current += 1
-        # The youngest speaks for the node, as the oldest is on its way out.
-        pod = max(here, key=lambda p: (meta.creation_timestamp(p), meta.name(p)))
-        if pods.is_ready(pod):
-            ready += 1
-            available += pods.is_available(pod, min_ready_s, now)
-        updated += is_updated(pod, daemon_set, revision_hash)
+        if should_run(daemon_set, node)[0]:
+            desired += 1
+            scheduled += here[:1]  # During a surge the oldest pod stands for its node.
+        elif here:
+            misscheduled += 1
+    available = sum(_is_available(daemon_set, pod, now) for pod in scheduled)
     found: Object = {
         "desiredNumberScheduled": desired,
-        "currentNumberScheduled": current,
+        "currentNumberScheduled": len(scheduled),
         "numberMisscheduled": misscheduled,
-        "numberReady": ready,
-        "updatedNumberScheduled": updated,
+        "numberReady": sum(pods.is_ready(pod) for pod in scheduled),
+        "updatedNumberScheduled": sum(is_updated(pod, daemon_set, revision_hash) for pod in scheduled),
         "numberAvailable": available,
         "numberUnavailable": desired - available,
         "observedGeneration": meta.generation(daemon_set),

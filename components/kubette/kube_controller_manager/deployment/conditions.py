@@ -49,8 +49,9 @@ def counts(deployment: Object, new: Object | None, all_sets: Sequence[Object], n
         "availableReplicas": available,
         "unavailableReplicas": max(0, total_replicas(all_sets) - available),
     }
-    terminating = [status(rs).get("terminatingReplicas") for rs in all_sets]
-    if terminating and None not in terminating:
+    # A ReplicaSet that its controller has not seen yet has no terminating pods.
+    terminating = [status(rs).get("terminatingReplicas") for rs in all_sets if status(rs).get("observedGeneration")]
+    if None not in terminating:
         found["terminatingReplicas"] = sum(int(number or 0) for number in terminating)
     if old.get("collisionCount") is not None:
         found["collisionCount"] = old["collisionCount"]
@@ -107,11 +108,15 @@ def rollout_status(deployment: Object, new: Object | None, all_sets: Sequence[Ob
     found = counts(deployment, new, all_sets, now)
     current = objects.find_condition(found["conditions"], PROGRESSING)
     settled = found["replicas"] == found["updatedReplicas"] and current is not None and current.get("reason") == NEW_REPLICA_SET_AVAILABLE
-    if has_deadline(deployment) and not settled:
+    if not has_deadline(deployment):
+        found["conditions"] = objects.without_condition(found["conditions"], PROGRESSING)
+    elif not settled:
         found["conditions"] = _progress(deployment, new, found, current, now)
-    failure = next((c for rs in all_sets for c in status(rs).get("conditions") or () if c["type"] == REPLICA_FAILURE), None)
+    new_first = all_sets if new is None else [new, *all_sets]
+    failure = next(filter(None, (meta.condition(rs, REPLICA_FAILURE) for rs in new_first)), None)
     if failure is not None:
-        condition = make(REPLICA_FAILURE, failure["status"], failure.get("reason", ""), failure.get("message", ""), now)
+        since = timestamps.parse_time(failure["lastTransitionTime"]) if failure.get("lastTransitionTime") else now
+        condition = make(REPLICA_FAILURE, failure["status"], failure.get("reason", ""), failure.get("message", ""), since)
         found["conditions"] = objects.set_condition(found["conditions"], condition)
     else:
         found["conditions"] = objects.without_condition(found["conditions"], REPLICA_FAILURE)

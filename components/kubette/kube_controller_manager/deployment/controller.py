@@ -5,10 +5,11 @@ from typing import Any
 from kubette.apimachinery import meta, selectors, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.store import by_namespace
-from kubette.kube_controller_manager import objects, pod_control
+from kubette.client.informer import Handler
+from kubette.client.store import by_controller_uid, by_namespace
+from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets
+from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets, rollback
 
 Object = dict[str, Any]
 
@@ -17,37 +18,32 @@ NAMESPACE = "namespace"
 _COUNTS = ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas")
 
 
-def _by_owner(obj: Object) -> tuple[str, ...]:
-    ref = meta.controller_of(obj)
-    return (ref["uid"],) if ref else ()
-
-
 class DeploymentController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("deployment-controller")
         self._recorder = context.recorder("deployment-controller", self._client)
         self._clock = context.clock
+        self._counts_terminating = context.features["DeploymentReplicaSetTerminatingReplicas"]
         self._deployments = context.informer(resources.DEPLOYMENTS, {NAMESPACE: by_namespace})
         self._replica_sets = context.informer(resources.REPLICASETS, {NAMESPACE: by_namespace})
-        self._pods = context.informer(resources.PODS, {PODS_BY_OWNER: _by_owner})
+        self._pods = context.informer(resources.PODS, {PODS_BY_OWNER: by_controller_uid})
         caches = (self._deployments, self._replica_sets, self._pods)
         self._controller = context.controller("deployment", self.reconcile, caches, context.options.concurrent_deployment_syncs)
         self._deployments.on_change(self._controller.enqueue)
-        self._replica_sets.on_change(self._replica_set_changed)
+        self._replica_sets.add_handler(Handler(self._replica_set_changed, self._replica_set_updated, self._replica_set_changed))
         self._pods.on_change(self._pod_changed)
 
     async def run(self) -> None:
         await self._controller.run()
 
     def _replica_set_changed(self, rs: Object) -> None:
-        ref = meta.controller_of(rs)
-        if ref is not None:
-            if ref.get("kind") == "Deployment":
-                self._controller.enqueue_key(f"{meta.namespace(rs)}/{ref['name']}")
-            return
-        for deployment in self._deployments.store.by_index(NAMESPACE, meta.namespace(rs)):
-            if selectors.from_label_selector(objects.spec(deployment).get("selector")).matches(meta.labels(rs)):
-                self._controller.enqueue(deployment)
+        for deployment in owners.concerned(self._deployments, rs):
+            self._controller.enqueue(deployment)
+
+    def _replica_set_updated(self, old: Object, new: Object) -> None:
+        if meta.controller_of(old) != meta.controller_of(new):
+            self._replica_set_changed(old)
+        self._replica_set_changed(new)
 
     def _pod_changed(self, pod: Object) -> None:
         """Only a Recreate rollout waits for pods themselves: for the old ones to end."""
@@ -75,8 +71,16 @@ class DeploymentController:
             return DONE
         candidates = self._replica_sets.store.by_index(NAMESPACE, meta.namespace(deployment))
         owned = await pod_control.claim(self._client, resources.REPLICASETS, resources.DEPLOYMENTS, deployment, selector, candidates)
+        undone = rollback.plan_rollback(deployment, owned)
+        if undone is not None:
+            await self._client.update(resources.DEPLOYMENTS, undone.deployment)
+            severity = events.NORMAL if undone.reason == rollback.DONE else events.WARNING
+            self._recorder.event(deployment, severity, undone.reason, undone.message)
+            return DONE
         pods = [p for rs in owned for p in self._pods.store.by_index(PODS_BY_OWNER, meta.uid(rs))]
         decided = plan.plan_deployment(deployment, owned, pods, self._clock.wall())
+        if decided.status is not None and not self._counts_terminating:
+            decided.status.pop("terminatingReplicas", None)
         await self._carry_out(deployment, decided)
         return Result(decided.check_after_s)
 
@@ -112,7 +116,7 @@ class DeploymentController:
             await self._client.create(resources.REPLICASETS, meta.namespace(rs), rs)
         except status.ApiError as error:
             if not status.is_already_exists(error):
-                if not any(c.get("reason") == "NamespaceTerminating" for c in error.details.get("causes") or ()):
+                if not pod_control.is_namespace_terminating(error):
                     message = f'Failed to create new replica set "{name}": {error}'
                     self._recorder.event(deployment, events.WARNING, conditions.FAILED_CREATE, message)
                     if conditions.has_deadline(deployment):

@@ -10,7 +10,7 @@ from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager import objects, pods
-from kubette.kube_controller_manager.deployment import conditions, replica_sets, scaling
+from kubette.kube_controller_manager.deployment import conditions, replica_sets, rollback, scaling
 from kubette.kube_controller_manager.deployment.replica_sets import active, find_new, find_old, replicas
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -47,14 +47,14 @@ def plan_deployment(deployment: Object, sets: Sequence[Object], owned_pods: Sequ
         plan.status = _counts_only(deployment, new, sets, now)
         return plan
     deployment = _with_pause_condition(deployment, now)
+    deployment = _note_found(deployment, new, now)
+    _refresh_new(plan, deployment, new, old)
     if spec(deployment).get("paused") or scaling.is_scaling_event(deployment, sets):
-        _refresh_new(plan, deployment, new, old)
         _resize(plan, deployment, sets, scaling.scale(deployment, new, old))
-        if spec(deployment).get("paused"):
+        if spec(deployment).get("paused") and rollback.wanted_revision(deployment) is None:
             _clean_up(plan, deployment, old, complete=True)
         plan.status = _counts_only(deployment, new, sets, now)
         return plan
-    deployment = _note_found(deployment, new, now)
     if scaling.is_rolling(deployment):
         _roll(plan, deployment, new, old, sets)
     else:
@@ -71,7 +71,6 @@ def _roll(plan: Plan, deployment: Object, new: Object | None, old: list[Object],
     if new is None:
         _create_new(plan, deployment, old, scaling.new_replicas(deployment, sets, 0))
         return
-    _refresh_new(plan, deployment, new, old)
     sizes = scaling.grow_new(deployment, new, sets) or scaling.shrink_old(deployment, new, active(old), sets)
     _resize(plan, deployment, sets, sizes)
 
@@ -80,13 +79,14 @@ def _recreate(plan: Plan, deployment: Object, new: Object | None, old: list[Obje
     if active(old):
         _resize(plan, deployment, old, {meta.uid(rs): 0 for rs in active(old)})
         return
+    if any(status(rs).get("replicas") for rs in old):
+        return
     old_uids = {meta.uid(rs) for rs in old}
     if any((meta.controller_of(p) or {}).get("uid") in old_uids and not pods.is_terminal(p) for p in owned_pods):
         return  # the old pods must be gone before the first new one
     if new is None:
         _create_new(plan, deployment, old, replicas(deployment))
         return
-    _refresh_new(plan, deployment, new, old)
     if replicas(new) != replicas(deployment):
         _resize(plan, deployment, [new], {meta.uid(new): replicas(deployment)})
 

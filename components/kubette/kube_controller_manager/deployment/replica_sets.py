@@ -16,19 +16,21 @@ REVISION_HISTORY = "deployment.kubernetes.io/revision-history"
 DESIRED_REPLICAS = "deployment.kubernetes.io/desired-replicas"
 MAX_REPLICAS = "deployment.kubernetes.io/max-replicas"
 POD_TEMPLATE_HASH = "pod-template-hash"
+ROLLBACK_TO = "deprecated.deployment.rollback.to"
 
 # Annotations of the Deployment that say something about itself and are not handed on.
-_OWN_ANNOTATIONS = frozenset(
+OWN_ANNOTATIONS = frozenset(
     {
         "kubectl.kubernetes.io/last-applied-configuration",
         REVISION,
         REVISION_HISTORY,
         DESIRED_REPLICAS,
         MAX_REPLICAS,
-        "deprecated.deployment.rollback.to",
+        ROLLBACK_TO,
     }
 )
 _REVISION_HISTORY_BYTES_MAX = 2000
+_NAME_LENGTH_MAX = 253
 
 
 def replicas(obj: Object) -> int:
@@ -133,7 +135,7 @@ def annotations_of_new(deployment: Object, existing: dict[str, str], new_revisio
     """The annotations the new ReplicaSet should have: the Deployment's, its revision, and the revisions it had before."""
     found = dict(existing)
     # On an existing ReplicaSet what the Deployment lost stays; it may be a user's.
-    found.update({k: v for k, v in meta.annotations(deployment).items() if k not in _OWN_ANNOTATIONS})
+    found.update({k: v for k, v in meta.annotations(deployment).items() if k not in OWN_ANNOTATIONS})
     try:
         old_revision = int(found.get(REVISION, "0"))
     except ValueError:
@@ -166,6 +168,7 @@ def new_replica_set(deployment: Object, count: int, annotations: dict[str, str])
     template_metadata["labels"] = {**(template_metadata.get("labels") or {}), POD_TEMPLATE_HASH: hash_value}
     selector = objects.copy(found["selector"])
     selector["matchLabels"] = {**(selector.get("matchLabels") or {}), POD_TEMPLATE_HASH: hash_value}
+    prefix = meta.name(deployment)[: _NAME_LENGTH_MAX - len(hash_value) - 1]
     new_spec: Object = {"replicas": count, "selector": selector, "template": template}
     if found.get("minReadySeconds"):
         new_spec["minReadySeconds"] = found["minReadySeconds"]
@@ -173,7 +176,7 @@ def new_replica_set(deployment: Object, count: int, annotations: dict[str, str])
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
         "metadata": {
-            "name": f"{meta.name(deployment)}-{hash_value}",
+            "name": f"{prefix}-{hash_value}",
             "namespace": meta.namespace(deployment),
             "labels": template_metadata["labels"],
             "annotations": annotations,

@@ -61,7 +61,8 @@ def shrink_old(deployment: Object, new: Object, old: Sequence[Object], all_sets:
         return {}
     sizes = {meta.uid(rs): replicas(rs) for rs in old}
     _shrink_unhealthy(old, sizes, budget)
-    total_available = sum(available(rs) for rs in all_sets)
+    # The status of a ReplicaSet that is already scaled to zero may still show available pods.
+    total_available = sum(available(rs) for rs in [*active(old), new])
     _shrink_available(old, sizes, total_available - min_available)
     return {meta.uid(rs): sizes[meta.uid(rs)] for rs in old if sizes[meta.uid(rs)] != replicas(rs)}
 
@@ -114,8 +115,8 @@ def scale(deployment: Object, new: Object | None, old: Sequence[Object]) -> Size
     all_sets = [*old, *([new] if new is not None else [])]
     single = _active_or_latest(new, old)
     if single is not None:
-        # Even an unchanged size is answered: its annotations may have to follow.
-        return {meta.uid(single): wanted}
+        # As upstream, a ReplicaSet that happens to have the new size keeps its old annotations.
+        return {meta.uid(single): wanted} if replicas(single) != wanted else {}
     if is_saturated(deployment, new):
         return {meta.uid(rs): 0 for rs in active(old)}
     if not is_rolling(deployment):

@@ -2,14 +2,16 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery import meta, selectors
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.informer import Informer
 from kubette.client.store import by_namespace
-from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.disruption import plan
+from kubette.kube_controller_manager.disruption.scales import ScaleError, Scales
+from kubette.kube_controller_manager.disruption.stale_conditions import StaleConditions
+from kubette.stdx.tasks import Scope
 
 Object = dict[str, Any]
 
@@ -21,79 +23,78 @@ class DisruptionController:
         self._client = context.client_of("disruption-controller")
         self._recorder = context.recorder("controllermanager", self._client)
         self._clock = context.clock
-        self._kinds = context.served_kinds()
         self._budgets = context.informer(resources.PODDISRUPTIONBUDGETS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
-        self._scales: dict[str, Informer] = {
-            r.kind: context.informer(r)
-            for r in (resources.REPLICASETS, resources.DEPLOYMENTS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)
-        }
-        caches = (self._budgets, self._pods, *self._scales.values())
+        self._scales = Scales(context, self._client)
+        self._stale_conditions = StaleConditions(context, self._client, self._pods)
+        caches = (self._budgets, self._pods, *self._scales.caches)
         self._controller = context.controller("disruption", self.reconcile, caches, workers=2)
         self._budgets.on_change(self._controller.enqueue)
         self._pods.on_change(self._pod_changed)
 
     def _pod_changed(self, pod: Object) -> None:
-        for budget in self._budgets.store.by_index(NAMESPACE, meta.namespace(pod)):
-            if selectors.from_label_selector(objects.spec(budget).get("selector")).matches(meta.labels(pod)):
-                self._controller.enqueue(budget)
+        budgets = self._budgets.store.by_index(NAMESPACE, meta.namespace(pod))
+        matching = [budget for budget in budgets if _selector(budget).matches(meta.labels(pod))]
+        if len(matching) > 1:
+            subject = f'Pod "{meta.namespace(pod)}"/"{meta.name(pod)}"'
+            message = f'{subject} matches multiple PodDisruptionBudgets.  Chose "{meta.name(matching[0])}" arbitrarily.'
+            self._warn_of(pod, "MultiplePodDisruptionBudgets", message)
+        for budget in matching:
+            self._controller.enqueue(budget)
+
+    def _warn_of(self, pod: Object, reason: str, message: str) -> None:
+        self._recorder.event({"apiVersion": "v1", "kind": "Pod", **pod}, events.WARNING, reason, message)
 
     async def run(self) -> None:
-        await self._controller.run()
+        async with Scope() as scope:
+            scope.start(self._controller.run(), "disruption budgets")
+            scope.start(self._stale_conditions.run(), "stale disruption conditions")
+            await scope.wait()
 
     async def reconcile(self, key: str) -> Result:
         budget = self._budgets.get(key)
         if budget is None:
             return DONE
         budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", **budget}
-        selector = selectors.from_label_selector(objects.spec(budget).get("selector"))
+        selector = _selector(budget)
         candidates = self._pods.store.by_index(NAMESPACE, meta.namespace(budget))
-        members = [p for p in candidates if selector.matches(meta.labels(p)) and not pods.is_terminal(p)]
+        # Finished pods count too: they are expected, but not healthy.
+        members = [pod for pod in candidates if selector.matches(meta.labels(pod))]
         if not members:
             self._recorder.event(budget, events.NORMAL, "NoPods", "No matching pods found")
-        scale = await self._expected_scale(budget, members) if plan.needs_scale(budget) else 0
+        try:
+            scale = await self._expected_scale(budget, members) if plan.needs_scale(budget) else 0
+        except ScaleError as error:
+            message = f"Failed to calculate the number of expected pods: {error}"
+            self._recorder.event(budget, events.WARNING, "CalculateExpectedPodCountFailed", message)
+            await self._write_status(budget, plan.failed_status(budget, str(error), self._clock.wall()))
+            return DONE
         now = self._clock.wall()
+        for pod in plan.not_deleted(budget, members, now):
+            # Upstream names the namespace twice.
+            namespace = meta.namespace(budget)
+            self._warn_of(pod, "NotDeleted", f"Pod was expected by PDB {namespace}/{namespace} to be deleted but it wasn't")
         found, recheck = plan.new_status(budget, members, scale, now)
-        if not plan.same(objects.status(budget), found):
-            await self._client.update(resources.PODDISRUPTIONBUDGETS, objects.with_status(budget, found), "status")
+        await self._write_status(budget, found)
         return Result(max(0.0, recheck - now)) if recheck is not None else DONE
 
+    async def _write_status(self, budget: Object, found: Object) -> None:
+        if not plan.same(objects.status(budget), found):
+            await self._client.update(resources.PODDISRUPTIONBUDGETS, objects.with_status(budget, found), "status")
+
     async def _expected_scale(self, budget: Object, members: list[Object]) -> int:
-        """The replicas of every controller that has a pod here; a pod without one counts for nothing, and is said."""
-        scales: dict[str, int] = {}
-        for pod in members:
-            ref = meta.controller_of(pod)
-            if ref is not None and ref["uid"] in scales:
-                continue
-            owner = self._scaled_owner(meta.namespace(pod), ref) or await self._custom_scale(meta.namespace(pod), ref)
-            if owner is None:
-                message = f"Pods selected by this PodDisruptionBudget (selector: {objects.spec(budget).get('selector')}) were found to be unmanaged."
-                self._recorder.event(budget, events.WARNING, "UnmanagedPods", message)
-                continue
-            scales[meta.uid(owner)] = int(objects.spec(owner).get("replicas", 0))
-        return sum(scales.values())
+        """A pod without a controller counts for nothing."""
+        managed = [pod for pod in members if meta.controller_of(pod) is not None]
+        scale = await self._scales.total(managed)
+        if len(managed) < len(members):
+            message = (
+                f"Pods selected by this PodDisruptionBudget (selector: {plan.selector_text(budget)}) were found to be unmanaged. "
+                "As a result, the status of the PDB cannot be calculated correctly, which may result in undefined behavior. "
+                'To account for these pods please set ".spec.minAvailable" field of the PDB to an integer value.'
+            )
+            self._recorder.event(budget, events.WARNING, "UnmanagedPods", message)
+        return scale
 
-    async def _custom_scale(self, namespace: str, ref: Object | None) -> Object | None:
-        """The Scale of a controller of any other kind that has one."""
-        await self._kinds.wait_known()
-        if ref is None or (resource := self._kinds.current.by_kind(ref["apiVersion"], ref["kind"])) is None:
-            return None
-        try:
-            scale = await self._client.get(resource, namespace, ref["name"], "scale")
-        except status.ApiError as error:
-            if status.is_not_found(error):
-                return None
-            raise
-        return scale if meta.uid(scale) == ref["uid"] else None
 
-    def _scaled_owner(self, namespace: str, ref: Object | None) -> Object | None:
-        """The controller with a scale: of a Deployment's ReplicaSet it is the Deployment."""
-        if ref is None or ref.get("kind") not in self._scales:
-            return None
-        owner = self._scales[ref["kind"]].get(f"{namespace}/{ref['name']}")
-        if owner is None or meta.uid(owner) != ref.get("uid"):
-            return None
-        above = meta.controller_of(owner)
-        if ref["kind"] == "ReplicaSet" and above is not None and above.get("kind") == "Deployment":
-            return self._scaled_owner(namespace, above)
-        return owner
+def _selector(budget: Object) -> selectors.Selector:
+    return selectors.from_label_selector(objects.spec(budget).get("selector"))

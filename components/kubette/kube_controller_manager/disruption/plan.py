@@ -21,7 +21,9 @@ def expected_and_desired(budget: Object, members: Sequence[Object], scale: int) 
     """(pods there should be, pods that must stay healthy). `scale` is what their controllers ask for together."""
     if spec(budget).get("maxUnavailable") is not None:
         return scale, max(0, scale - _scaled(spec(budget)["maxUnavailable"], scale))
-    minimum = spec(budget).get("minAvailable", 1)
+    minimum = spec(budget).get("minAvailable")
+    if minimum is None:
+        return 0, 0
     if isinstance(minimum, int):
         return len(members), minimum
     return scale, _scaled(minimum, scale)
@@ -49,34 +51,74 @@ def still_disrupted(budget: Object, members: Sequence[Object], now: float) -> tu
     return found, recheck
 
 
+def not_deleted(budget: Object, members: Sequence[Object], now: float) -> list[Object]:
+    """Return the pods whose eviction was granted too long ago and did not happen."""
+    granted = status(budget).get("disruptedPods") or {}
+    waiting, _ = still_disrupted(budget, members, now)
+    overdue = granted.keys() - waiting.keys()
+    return [pod for pod in members if meta.name(pod) in overdue and not meta.is_being_deleted(pod)]
+
+
+def _conditions(budget: Object, reason: str, message: str, generation: int, now: float) -> list[Object]:
+    """Return the budget's conditions with this DisruptionAllowed. Its transition time moves only with its status."""
+    new: Object = {
+        "type": "DisruptionAllowed",
+        "status": "True" if reason == "SufficientPods" else "False",
+        "reason": reason,
+        "message": message,
+        "lastTransitionTime": timestamps.format_time(now),
+    }
+    if generation:
+        new["observedGeneration"] = generation
+    known = status(budget).get("conditions") or []
+    old = objects.find_condition(known, new["type"])
+    if old is None:
+        return [*known, new]
+    if old["status"] == new["status"]:
+        new["lastTransitionTime"] = old["lastTransitionTime"]
+    return [new if condition is old else condition for condition in known]
+
+
+def failed_status(budget: Object, message: str, now: float) -> Object:
+    """Return the status of a budget that cannot be computed. It allows no disruption."""
+    generation = int(status(budget).get("observedGeneration") or 0)
+    conditions = _conditions(budget, "SyncFailed", message, generation, now)
+    return {**status(budget), "disruptionsAllowed": 0, "conditions": conditions}
+
+
 def new_status(budget: Object, members: Sequence[Object], scale: int, now: float) -> tuple[Object, float | None]:
     """The status, and when to look again."""
     expected, desired = expected_and_desired(budget, members, scale)
     disrupted, recheck = still_disrupted(budget, members, now)
     healthy = sum(1 for p in members if not meta.is_being_deleted(p) and meta.name(p) not in disrupted and pods.is_ready(p))
     allowed = max(0, healthy - desired) if expected > 0 else 0
-    stamp = timestamps.format_time(now)
-    condition: Object = {
-        "type": "DisruptionAllowed",
-        "status": "True" if allowed > 0 else "False",
-        "reason": "SufficientPods" if allowed > 0 else "InsufficientPods",
-        "message": "",
-        "lastTransitionTime": stamp,
-        "observedGeneration": meta.generation(budget),
-    }
+    reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
     found: Object = {
         "observedGeneration": meta.generation(budget),
         "currentHealthy": healthy,
         "desiredHealthy": desired,
         "expectedPods": expected,
         "disruptionsAllowed": allowed,
-        "conditions": objects.set_condition(list(status(budget).get("conditions") or []), condition),
+        "conditions": _conditions(budget, reason, "", meta.generation(budget), now),
     }
     if disrupted:
         found["disruptedPods"] = disrupted
     return found, recheck
 
 
+def selector_text(budget: Object) -> str:
+    """Return the budget's selector as Go prints it in an event."""
+    selector = spec(budget).get("selector") or {}
+    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
+    expressions = ""
+    for one in selector.get("matchExpressions") or []:
+        values = " ".join(one.get("values") or [])
+        expressions += f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{values}],}},"
+    return f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+
+
 def same(old: Object, new: Object) -> bool:
     numbers = ("observedGeneration", "currentHealthy", "desiredHealthy", "expectedPods", "disruptionsAllowed")
-    return all(old.get(k) == new[k] for k in numbers) and all((old.get(k) or None) == (new.get(k) or None) for k in ("disruptedPods", "conditions"))
+    return all(old.get(k) == new.get(k) for k in numbers) and all(
+        (old.get(k) or None) == (new.get(k) or None) for k in ("disruptedPods", "conditions")
+    )

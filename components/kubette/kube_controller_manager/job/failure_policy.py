@@ -12,7 +12,7 @@ FAIL_JOB, IGNORE, COUNT, FAIL_INDEX = "FailJob", "Ignore", "Count", "FailIndex"
 
 def _matches_exit_code(rule: Object, pod: Object) -> tuple[str, int] | None:
     """(container, exit code) of a terminated container that the rule names."""
-    for field in ("initContainerStatuses", "containerStatuses"):
+    for field in ("containerStatuses", "initContainerStatuses"):
         for container in status(pod).get(field) or ():
             terminated = (container.get("state") or {}).get("terminated")
             if not terminated or int(terminated.get("exitCode") or 0) == 0:

@@ -22,11 +22,16 @@ def applies(job: Object) -> bool:
     return spec(job).get("backoffLimitPerIndex") is not None
 
 
+def replaces_only_failed(job: Object) -> bool:
+    """Whether a pod that is being deleted keeps its place until it has really ended."""
+    return spec(job).get("podReplacementPolicy") == "Failed" or spec(job).get("podFailurePolicy") is not None
+
+
 def is_failed(job: Object, pod: Object) -> bool:
     """A pod that is being deleted has failed, unless the job replaces only what has really ended."""
     if pods.phase(pod) == "Failed":
         return True
-    return meta.is_being_deleted(pod) and pods.phase(pod) != "Succeeded" and spec(job).get("podReplacementPolicy") != "Failed"
+    return meta.is_being_deleted(pod) and pods.phase(pod) != "Succeeded" and not replaces_only_failed(job)
 
 
 def _number(pod: Object, annotation: str) -> int:

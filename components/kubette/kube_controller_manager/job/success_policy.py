@@ -15,7 +15,8 @@ def met(job: Object, succeeded: set[int]) -> str:
         wanted = rule.get("succeededCount")
         if rule.get("succeededIndexes"):
             named = indexes.parse(rule["succeededIndexes"], completions)
-            reached = len(named & succeeded) >= (len(named) if wanted is None else int(wanted))
+            needed = len(named) if wanted is None else min(len(named), int(wanted))
+            reached = bool(named) and len(named & succeeded) >= needed
         else:
             reached = wanted is not None and len(succeeded) >= int(wanted)
         if reached and succeeded:

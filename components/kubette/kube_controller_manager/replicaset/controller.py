@@ -1,6 +1,5 @@
 """Carries out the plans for ReplicaSets, and for ReplicationControllers, which differ in their selector only."""
 
-from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, selectors
@@ -9,17 +8,13 @@ from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.resources import Resource
 from kubette.client.store import by_controller_uid, by_namespace, key_of
-from kubette.kube_controller_manager import expectations, objects, pod_control, pods
+from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods
 from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
+from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.kube_controller_manager.replicaset import plan
 
 Object = dict[str, Any]
-
-NAMESPACE, OWNER = "namespace", "controller, or namespace of an orphan"
-
-
-def _by_owner(pod: Object) -> Iterable[str]:
-    return by_controller_uid(pod) or by_namespace(pod)
 
 
 class ReplicaSetController:
@@ -29,11 +24,12 @@ class ReplicaSetController:
 
     def __init__(self, context: Context) -> None:
         self._client = context.client_of(self.account)
-        self._control = pod_control.PodControl(self._client, context.recorder(self.account, self._client))
+        control = pod_control.PodControl(self._client, context.recorder(self.account, self._client))
         self._clock, self._features = context.clock, context.features
         self._expectations = expectations.Expectations()
+        self._batches = PodBatches(control, self._expectations, self._clock)
         self._sets = context.informer(self.resource, {NAMESPACE: by_namespace})
-        self._pods = context.informer(resources.PODS, {OWNER: _by_owner})
+        self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
         self._controller = context.controller(self.name, self.reconcile, (self._sets, self._pods), self._workers(context.options))
         self._sets.add_handler(Handler(self._controller.enqueue, self._set_updated, self._set_deleted))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
@@ -61,12 +57,8 @@ class ReplicaSetController:
 
     def _owner_key(self, pod: Object) -> str | None:
         """The key of the owning set, if the reference's uid is that of the set of that name."""
-        ref = meta.controller_of(pod)
-        if ref is None or ref.get("kind") != self.resource.kind:
-            return None
-        key = f"{meta.namespace(pod)}/{ref['name']}"
-        rs = self._sets.get(key)
-        return key if rs is not None and meta.uid(rs) == ref.get("uid") else None
+        rs = owners.controller_of(self._sets, pod)
+        return None if rs is None else key_of(rs)
 
     def _pod_added(self, pod: Object) -> None:
         if meta.is_being_deleted(pod):
@@ -115,14 +107,14 @@ class ReplicaSetController:
             return DONE
         rs = {"apiVersion": self.resource.api_version, "kind": self.resource.kind, **rs}
         trusted = self._expectations.satisfied(key, self._clock.monotonic())
-        siblings = [*self._pods_of(rs), *self._pods.store.by_index(OWNER, meta.namespace(rs))]
+        siblings = owners.candidates(self._pods, rs)
         candidates = [p for p in siblings if pods.is_active(p)]
         active = await pod_control.claim(self._client, resources.PODS, self.resource, rs, self.selector(rs), candidates)
         failure: tuple[str, str] | None = None
         error: BaseException | None = None
         if trusted and not meta.is_being_deleted(rs):
             decided = plan.plan_replicas(rs, active, self._related(rs) if len(active) > plan.replicas(rs) else (), self._clock.wall())
-            failure, error = await self._carry_out(key, rs, decided)
+            failure, error = await self._carry_out(rs, decided)
         now = self._clock.wall()
         found = plan.new_status(rs, active, failure, now, self._terminating(rs, siblings))
         if not plan.same_status(rs, found):
@@ -136,7 +128,9 @@ class ReplicaSetController:
         """None where the release does not count them; ReplicationControllers never have."""
         if self.resource is not resources.REPLICASETS or not self._features["DeploymentReplicaSetTerminatingReplicas"]:
             return None
-        return sum(1 for p in siblings if meta.is_being_deleted(p) and not pods.is_terminal(p) and meta.is_controlled_by(p, rs))
+        selector = self.selector(rs)
+        terminating = [pod for pod in siblings if meta.is_being_deleted(pod) and not pods.is_terminal(pod)]
+        return sum(meta.is_controlled_by(pod, rs) and selector.matches(meta.labels(pod)) for pod in terminating)
 
     def _pods_of(self, rs: Object) -> list[Object]:
         namespace = meta.namespace(rs)
@@ -146,46 +140,17 @@ class ReplicaSetController:
         """The pods of all sets with the same owner."""
         owner = by_controller_uid(rs)
         if not owner:
-            return self._pods_of(rs)
+            return []
         family = (s for s in self._sets.store.by_index(NAMESPACE, meta.namespace(rs)) if by_controller_uid(s) == owner)
         return [p for s in family for p in self._pods_of(s) if pods.is_active(p)]
 
-    async def _carry_out(self, key: str, rs: Object, decided: plan.Plan) -> tuple[tuple[str, str] | None, BaseException | None]:
-        if decided.create:
-            error = await self._create(key, rs, decided.create)
-            return (("FailedCreate", str(error)) if error is not None else None), error
-        if decided.delete:
-            error = await self._delete(key, rs, decided.delete)
-            return (("FailedDelete", str(error)) if error is not None else None), error
-        return None, None
-
-    async def _create(self, key: str, rs: Object, count: int) -> BaseException | None:
-        self._expectations.expect_creations(key, count, self._clock.monotonic())
+    async def _carry_out(self, rs: Object, decided: plan.Plan) -> tuple[tuple[str, str] | None, BaseException | None]:
         reference = meta.controller_reference(rs, self.resource.api_version, self.resource.kind)
         pod = pods.from_template(rs["spec"]["template"], reference, meta.name(rs) + "-")
-        remaining = count
-        for size in expectations.slow_start_batches(count):
-            outcomes = await pod_control.gather(self._control.create(rs, meta.namespace(rs), pod) for _ in range(size))
-            errors = [o for o in outcomes if isinstance(o, BaseException)]
-            remaining -= size
-            for _ in errors:
-                self._expectations.creation_observed(key)
-            if errors:
-                # What will not even be tried will not be seen either.
-                for _ in range(remaining):
-                    self._expectations.creation_observed(key)
-                return errors[0]
-        return None
-
-    async def _delete(self, key: str, rs: Object, doomed: list[Object]) -> BaseException | None:
-        self._expectations.expect_deletions(key, [key_of(p) for p in doomed], self._clock.monotonic())
-        outcomes = await pod_control.gather(self._control.delete(rs, p) for p in doomed)
-        first: BaseException | None = None
-        for pod, outcome in zip(doomed, outcomes, strict=True):
-            if isinstance(outcome, BaseException):
-                self._expectations.deletion_observed(key, key_of(pod))
-                first = first or outcome
-        return first
+        error = (await self._batches.write(rs, [pod] * decided.create, decided.delete)).error
+        if error is None or pod_control.is_namespace_terminating(error):
+            return None, None
+        return ("FailedCreate" if decided.create else "FailedDelete", str(error)), error
 
 
 class ReplicationControllerController(ReplicaSetController):

@@ -82,9 +82,4 @@ def same_status(rs: Object, found: Object) -> bool:
 
 def next_availability_check_s(rs: Object, active: Sequence[Object], now: float) -> float | None:
     """When the next ready pod will have been ready long enough."""
-    min_ready_s = int(spec(rs).get("minReadySeconds") or 0)
-    if min_ready_s == 0:
-        return None
-    moments = [since + min_ready_s - now for p in active if (since := pods.ready_since(p)) is not None]
-    waiting = [m for m in moments if m > 0]
-    return min(waiting) if waiting else None
+    return pods.next_available_in_s(active, int(spec(rs).get("minReadySeconds") or 0), now)

@@ -1,27 +1,89 @@
 """Pure: what to do next about one StatefulSet (stateful_set_control.go).
 
-Pods come up from the lowest ordinal, each after its predecessor is healthy, and go from the highest. A name is never reused before its
-pod object is gone: two pods of one identity must not run at once, so a pod on a lost node is waited for, not replaced.
+A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have, from the highest;
+and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With Parallel, only an error does.
+A name is never reused before its pod object is gone, so a pod on a lost node is waited for and not replaced.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager.expectations import slow_start_batches
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.statefulset import pods_of
 
 Object = dict[str, Any]
 
 
+class Create(NamedTuple):
+    """Create the pod of an ordinal, from the update revision or from the current one."""
+
+    ordinal: int
+    is_updated: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Delete:
+    pod: Object
+
+
+@dataclass(frozen=True, slots=True)
+class Repair:
+    """Correct a pod's identity and the owners of its claims, and create the claims that a pending pod lacks."""
+
+    pod: Object
+
+
+Step = Create | Delete | Repair
+
+
 @dataclass(slots=True)
 class Plan:
-    create: list[tuple[int, bool]] = field(default_factory=list)  # ordinal, whether of the update revision
-    delete: list[Object] = field(default_factory=list)
+    """The steps of one stage run at the same time. If one of them fails, the later stages do not run."""
+
+    stages: list[list[Step]] = field(default_factory=list)
     status: Object | None = None
     check_after_s: float | None = None
+
+    @property
+    def create(self) -> list[Create]:
+        return [step for step in self._steps() if isinstance(step, Create)]
+
+    @property
+    def delete(self) -> list[Object]:
+        return [step.pod for step in self._steps() if isinstance(step, Delete)]
+
+    def _steps(self) -> list[Step]:
+        steps = []
+        for stage in self.stages:
+            steps += stage
+        return steps
+
+
+@dataclass(frozen=True, slots=True)
+class _Members:
+    """A set and its pods at one moment."""
+
+    stateful_set: Object
+    by_ordinal: dict[int, Object]
+    now: float
+
+    @property
+    def wanted(self) -> range:
+        return pods_of.ordinals(self.stateful_set)
+
+    def condemned(self) -> list[Object]:
+        """Return the pods outside the wanted range, the highest ordinal first."""
+        numbers = sorted(self.by_ordinal, reverse=True)
+        return [self.by_ordinal[number] for number in numbers if number not in self.wanted]
+
+    def is_available(self, pod: Object | None) -> bool:
+        if pod is None or not pods_of.is_healthy(pod):
+            return False
+        return pods.is_available(pod, _min_ready_s(self.stateful_set), self.now)
 
 
 def template_data(stateful_set: Object) -> Object:
@@ -33,119 +95,151 @@ def is_rolling(stateful_set: Object) -> bool:
     return bool((spec(stateful_set).get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
 
+def _rolling_update(stateful_set: Object) -> Object | None:
+    return (spec(stateful_set).get("updateStrategy") or {}).get("rollingUpdate")
+
+
+def _min_ready_s(stateful_set: Object) -> int:
+    return int(spec(stateful_set).get("minReadySeconds") or 0)
+
+
 def partition(stateful_set: Object) -> int:
-    return int(((spec(stateful_set).get("updateStrategy") or {}).get("rollingUpdate") or {}).get("partition") or 0)
+    return int((_rolling_update(stateful_set) or {}).get("partition") or 0)
 
 
 def max_unavailable(stateful_set: Object) -> int:
-    value = ((spec(stateful_set).get("updateStrategy") or {}).get("rollingUpdate") or {}).get("maxUnavailable", 1)
+    """A percentage is rounded down, but never to zero."""
+    value = (_rolling_update(stateful_set) or {}).get("maxUnavailable", 1)
     if isinstance(value, int):
         return max(1, value)
-    return max(1, -(-int(value.rstrip("%")) * pods_of.replicas(stateful_set) // 100))
+    return max(1, int(value.rstrip("%")) * pods_of.replicas(stateful_set) // 100)
 
 
-def plan_set(stateful_set: Object, owned: Sequence[Object], current: str, update: str, now: float, room: int = 1) -> Plan:
-    """`current` and `update` are the names of the two revisions; `room` is how many pods an update may make unavailable at once."""
-    plan = Plan()
-    wanted = pods_of.ordinals(stateful_set)
-    by_ordinal = {pods_of.ordinal(p): p for p in owned if pods_of.is_member(stateful_set, p)}
-    min_ready_s = int(spec(stateful_set).get("minReadySeconds") or 0)
-    if not meta.is_being_deleted(stateful_set):
-        _decide(plan, stateful_set, by_ordinal, wanted, current, update, min_ready_s, now, room)
-    plan.status = _status(stateful_set, list(by_ordinal.values()), current, update, min_ready_s, now)
-    waits = [since + min_ready_s - now for p in by_ordinal.values() if min_ready_s and (since := pods.ready_since(p)) is not None]
-    coming = [w for w in waits if w > 0]
-    plan.check_after_s = min(coming) if coming else None
+def plan_set(stateful_set: Object, owned: Sequence[Object], current: str, update: str, now: float, room: int | None = None) -> Plan:
+    """`current` and `update` are the names of the two revisions.
+
+    `room` is how many pods an update may leave unavailable. It is None where the feature MaxUnavailableStatefulSet is off.
+    """
+    by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
+    members = _Members(stateful_set, by_ordinal, now)
+    plan = Plan(status=_status(members, current, update))
+    plan.check_after_s = pods.next_available_in_s(owned, _min_ready_s(stateful_set), now)
+    if meta.is_being_deleted(stateful_set):
+        return plan
+    if spec(stateful_set).get("podManagementPolicy") == "Parallel":
+        _scale_in_parallel(plan, members, current == update)
+    elif not _scale_in_order(plan, members, current == update):
+        return plan
+    if is_rolling(stateful_set):
+        outdated = _next_outdated(members, update) if room is None else _outdated_within(members, update, room)
+        # A finished pod is being deleted by an earlier stage.
+        plan.stages += [[Delete(pod)] for pod in outdated if not pods.is_terminal(pod)]
     return plan
 
 
-def _decide(
-    plan: Plan,
-    stateful_set: Object,
-    by_ordinal: dict[int, Object],
-    wanted: range,
-    current: str,
-    update: str,
-    min_ready_s: int,
-    now: float,
-    room: int,
-) -> None:
-    ordered = spec(stateful_set).get("podManagementPolicy", "OrderedReady") != "Parallel"
-
-    def usable(pod: Object) -> bool:
-        return pods_of.is_healthy(pod) and pods.is_available(pod, min_ready_s, now)
-
-    for number in wanted:
-        pod = by_ordinal.get(number)
-        if pod is None:
-            plan.create.append((number, _is_new(stateful_set, number, by_ordinal, current, update)))
-        elif pods.is_terminal(pod) and not meta.is_being_deleted(pod):
-            plan.delete.append(pod)  # it comes again once its object is gone
-        elif usable(pod):
-            continue
-        if ordered:
-            return
-    condemned = sorted((n for n in by_ordinal if n not in wanted), reverse=True)
-    unhealthy = [n for n in sorted(by_ordinal) if not pods_of.is_healthy(by_ordinal[n])]
-    for number in condemned:
-        pod = by_ordinal[number]
-        if meta.is_being_deleted(pod):
-            if ordered:
-                return
-            continue
-        # A healthy one waits until the sick are well; the first sick one may itself go.
-        if ordered and unhealthy and unhealthy[0] != number:
-            return
-        plan.delete.append(pod)
-        if ordered:
-            return
-    if plan.create or plan.delete or condemned or not is_rolling(stateful_set):
-        return
-    room -= sum(1 for n in wanted if n in by_ordinal and not usable(by_ordinal[n]))
-    for number in reversed(wanted):
-        if number - wanted.start < partition(stateful_set):
-            return
-        pod = by_ordinal[number]
-        if pods_of.revision_of(pod) != update and not meta.is_being_deleted(pod):
-            # A sick pod of the old revision goes too, whatever the room: it is what the update may have to heal.
-            if room <= 0 and usable(pod):
-                return
-            plan.delete.append(pod)
-            room -= usable(pod)
-            if room <= 0:
-                return
-        elif not usable(pod):
-            return
+def _step_for(members: _Members, number: int, has_one_revision: bool) -> Step | None:
+    pod = members.by_ordinal.get(number)
+    if pod is None:
+        return Create(number, has_one_revision or _gets_update_revision(members.stateful_set, number))
+    if not pods.is_terminal(pod):
+        return Repair(pod)
+    return None if meta.is_being_deleted(pod) else Delete(pod)
 
 
-def _is_new(stateful_set: Object, number: int, by_ordinal: dict[int, Object], current: str, update: str) -> bool:
-    """Whether a pod made now is of the update revision: when its turn in the rollout, which goes from the top, has come.
+def _gets_update_revision(stateful_set: Object, number: int) -> bool:
+    """Only the partition holds a new pod back. A set without `rollingUpdate` counts its current replicas instead."""
+    position = number - pods_of.start_ordinal(stateful_set)
+    if _rolling_update(stateful_set) is not None:
+        return position >= partition(stateful_set)
+    if is_rolling(stateful_set):
+        return position >= int(status(stateful_set).get("currentReplicas") or 0)
+    return True
 
-    Judged by the pods there are, not by the status: that may be behind, and a pod of the wrong revision would be deleted at once.
-    """
-    if current == update:
+
+def _scale_in_order(plan: Plan, members: _Members, has_one_revision: bool) -> bool:
+    """Plan at most one creation or deletion. Return whether the set has exactly its pods, all of them available."""
+    for number in members.wanted:
+        step = _step_for(members, number, has_one_revision)
+        is_available = members.is_available(members.by_ordinal.get(number))
+        is_waited_for = isinstance(step, Repair) and not is_available and pods.phase(step.pod) != "Pending"
+        if step is not None and not is_waited_for:
+            plan.stages.append([step])
+        if not is_available:
+            return False
+    condemned = members.condemned()
+    if not condemned:
         return True
-    if not is_rolling(stateful_set) or number - pods_of.start_ordinal(stateful_set) < partition(stateful_set):
-        return False
-    return all(pods_of.revision_of(pod) == update for other, pod in by_ordinal.items() if other > number)
+    # The claims come first, because they may have to go with their pods.
+    plan.stages += [[Repair(pod)] for pod in condemned]
+    highest = condemned[0]
+    unavailable = [pod for pod in condemned if not members.is_available(pod)]
+    # An unavailable pod may only go when no pod below it is unavailable.
+    may_go = members.is_available(highest) or unavailable[-1] is highest
+    if may_go and not meta.is_being_deleted(highest):
+        plan.stages.append([Delete(highest)])
+    return False
 
 
-def _status(stateful_set: Object, members: Sequence[Object], current: str, update: str, min_ready_s: int, now: float) -> Object:
-    alive = [p for p in members if not meta.is_being_deleted(p)]
+def _scale_in_parallel(plan: Plan, members: _Members, has_one_revision: bool) -> None:
+    condemned = members.condemned()
+    _add_batches(plan, [_step_for(members, number, has_one_revision) for number in members.wanted])
+    _add_batches(plan, [Repair(pod) for pod in condemned])
+    _add_batches(plan, [None if meta.is_being_deleted(pod) else Delete(pod) for pod in condemned])
+
+
+def _add_batches(plan: Plan, steps: Sequence[Step | None]) -> None:
+    """A pod that needs nothing still has its place in a batch, which decides what an error holds back."""
+    done = 0
+    for size in slow_start_batches(len(steps)):
+        plan.stages.append([step for step in steps[done : done + size] if step is not None])
+        done += size
+
+
+def _updatable(members: _Members) -> list[Object | None]:
+    """Return the pods from the highest ordinal down to the partition, with None for one that is missing."""
+    numbers = members.wanted[partition(members.stateful_set) :]
+    return [members.by_ordinal.get(number) for number in reversed(numbers)]
+
+
+def _is_outdated(pod: Object, update: str) -> bool:
+    return pods_of.revision_of(pod) != update and not meta.is_being_deleted(pod)
+
+
+def _next_outdated(members: _Members, update: str) -> list[Object]:
+    for pod in _updatable(members):
+        if pod is not None and _is_outdated(pod, update):
+            return [pod]
+        if not members.is_available(pod):
+            break
+    return []
+
+
+def _outdated_within(members: _Members, update: str, room: int) -> list[Object]:
+    unavailable = sum(not members.is_available(members.by_ordinal.get(number)) for number in members.wanted)
+    outdated = [pod for pod in _updatable(members) if pod is not None and _is_outdated(pod, update)]
+    return outdated[: max(0, room - unavailable)]
+
+
+def _status(members: _Members, current: str, update: str) -> Object:
+    stateful_set = members.stateful_set
+    all_pods = list(members.by_ordinal.values())
+    ready = [pod for pod in all_pods if pods.phase(pod) == "Running" and pods.is_ready(pod)]
+    revisions = [pods_of.revision_of(pod) for pod in all_pods if not meta.is_being_deleted(pod)]
     found: Object = {
         "observedGeneration": meta.generation(stateful_set),
-        "replicas": len(members),
-        "readyReplicas": sum(1 for p in members if pods.phase(p) == "Running" and pods.is_ready(p)),
-        "availableReplicas": sum(1 for p in members if pods_of.is_healthy(p) and pods.is_available(p, min_ready_s, now)),
-        "currentReplicas": sum(1 for p in alive if pods_of.revision_of(p) == current),
-        "updatedReplicas": sum(1 for p in alive if pods_of.revision_of(p) == update),
+        "replicas": len(all_pods),
+        "readyReplicas": len(ready),
+        "availableReplicas": sum(pods.is_available(pod, _min_ready_s(stateful_set), members.now) for pod in ready),
+        "currentReplicas": revisions.count(current),
+        "updatedReplicas": revisions.count(update),
         "currentRevision": current,
         "updateRevision": update,
         "collisionCount": int(status(stateful_set).get("collisionCount") or 0),
     }
     if status(stateful_set).get("conditions"):
         found["conditions"] = status(stateful_set)["conditions"]
-    total = found["replicas"]
-    if is_rolling(stateful_set) and found["updatedReplicas"] == total and found["readyReplicas"] == total:
-        found["currentReplicas"], found["currentRevision"] = found["updatedReplicas"], update
+    is_complete = len(all_pods) == len(ready) == found["updatedReplicas"] == len(members.wanted)
+    if is_rolling(stateful_set) and is_complete:
+        found["currentReplicas"] = found["updatedReplicas"]
+        found["currentRevision"] = update
     return found

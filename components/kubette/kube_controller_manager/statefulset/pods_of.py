@@ -68,21 +68,43 @@ def claims(stateful_set: Object, number: int) -> list[Object]:
 
 def new_pod(stateful_set: Object, template: Object, revision_name: str, number: int) -> Object:
     name = f"{meta.name(stateful_set)}-{number}"
-    pod = objects.copy(pods.from_template(template, meta.controller_reference(stateful_set, "apps/v1", "StatefulSet"), ""))
-    metadata = pod["metadata"]
-    del metadata["generateName"]
-    metadata["name"], metadata["namespace"] = name, meta.namespace(stateful_set)
-    labels = metadata.setdefault("labels", {})
-    labels |= {POD_NAME: name, POD_INDEX: str(number), revisions.HASH_LABEL: revision_name}
+    reference = meta.controller_reference(stateful_set, "apps/v1", "StatefulSet")
+    pod = objects.copy(pods.from_template(template, reference, f"{meta.name(stateful_set)}-"))
+    pod["metadata"]["name"] = name
+    pod["metadata"]["namespace"] = meta.namespace(stateful_set)
+    pod["metadata"].setdefault("labels", {})[revisions.HASH_LABEL] = revision_name
     pod["spec"]["hostname"] = name
     pod["spec"]["subdomain"] = spec(stateful_set).get("serviceName") or ""
+    return with_identity(stateful_set, pod)
+
+
+def _claim_names(stateful_set: Object, pod: Object) -> dict[str, str]:
+    """Map the name of each volume that comes from a template to the name of its claim."""
     templates = spec(stateful_set).get("volumeClaimTemplates") or []
-    if templates:
-        claimed = {meta.name(t) for t in templates}
-        volumes = [v for v in pod["spec"].get("volumes") or [] if v["name"] not in claimed]
-        volumes += [{"name": meta.name(t), "persistentVolumeClaim": {"claimName": claim_name(t, stateful_set, number)}} for t in templates]
-        pod["spec"]["volumes"] = volumes
-    return pod  # type: ignore[no-any-return]
+    return {meta.name(template): claim_name(template, stateful_set, ordinal(pod)) for template in templates}
+
+
+def _has_storage(stateful_set: Object, pod: Object) -> bool:
+    mounted = {}
+    for volume in spec(pod).get("volumes") or []:
+        mounted[volume["name"]] = (volume.get("persistentVolumeClaim") or {}).get("claimName")
+    return _claim_names(stateful_set, pod).items() <= mounted.items()
+
+
+def has_identity(stateful_set: Object, pod: Object) -> bool:
+    """Whether the pod has the label of its name and the claims of its ordinal. An adopted pod may lack them."""
+    return meta.labels(pod).get(POD_NAME) == meta.name(pod) and _has_storage(stateful_set, pod)
+
+
+def with_identity(stateful_set: Object, pod: Object) -> Object:
+    found: Object = objects.copy(pod)
+    found["metadata"]["labels"] = {**meta.labels(pod), POD_NAME: meta.name(pod), POD_INDEX: str(ordinal(pod))}
+    if not _has_storage(stateful_set, pod):
+        names = _claim_names(stateful_set, pod)
+        claimed = [{"name": volume, "persistentVolumeClaim": {"claimName": claim}} for volume, claim in names.items()]
+        others = [volume for volume in spec(found).get("volumes") or [] if volume["name"] not in names]
+        found["spec"]["volumes"] = [*claimed, *others]
+    return found
 
 
 def revision_of(pod: Object) -> str:

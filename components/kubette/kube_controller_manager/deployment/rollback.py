@@ -1,0 +1,66 @@
+"""Pure: the rollback that the annotation `deprecated.deployment.rollback.to` asks for (rollback.go).
+
+`kubectl rollout undo` does not come here. It writes the old template itself.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.deployment import replica_sets
+from kubette.kube_controller_manager.objects import spec
+
+Object = dict[str, Any]
+
+DONE = "DeploymentRollback"
+NOT_FOUND = "DeploymentRollbackRevisionNotFound"
+UNCHANGED = "DeploymentRollbackTemplateUnchanged"
+
+
+@dataclass(frozen=True, slots=True)
+class Rollback:
+    """The Deployment to write, which no longer has the annotation, and the event about it."""
+
+    deployment: Object
+    reason: str
+    message: str
+
+
+def wanted_revision(deployment: Object) -> int | None:
+    """Zero stands for the revision before the newest."""
+    try:
+        return int(meta.annotations(deployment)[replica_sets.ROLLBACK_TO])
+    except (KeyError, ValueError):
+        return None
+
+
+def plan_rollback(deployment: Object, sets: Sequence[Object]) -> Rollback | None:
+    """Return None if no rollback is due. It waits while the Deployment is paused or its template has no ReplicaSet yet."""
+    revision = wanted_revision(deployment)
+    if revision is None or spec(deployment).get("paused") or meta.is_being_deleted(deployment):
+        return None
+    new = replica_sets.find_new(deployment, sets)
+    if new is None:
+        return None
+    changed = objects.copy(deployment)
+    annotations = changed["metadata"]["annotations"]
+    del annotations[replica_sets.ROLLBACK_TO]
+    if revision == 0:
+        revision = sorted([0, *map(replica_sets.revision, sets)])[-2]
+        if revision == 0:
+            return Rollback(changed, NOT_FOUND, "Unable to find last revision.")
+    target = next((rs for rs in sets if replica_sets.revision(rs) == revision), None)
+    if target is None:
+        return Rollback(changed, NOT_FOUND, "Unable to find the revision to rollback to.")
+    name = meta.name(deployment)
+    if replica_sets.same_template(spec(target)["template"], spec(deployment)["template"]):
+        return Rollback(changed, UNCHANGED, f'The rollback revision contains the same template as current deployment "{name}"')
+    template = objects.copy(spec(target)["template"])
+    meta.labels(template).pop(replica_sets.POD_TEMPLATE_HASH, None)
+    changed["spec"]["template"] = template
+    own = {key: value for key, value in annotations.items() if key in replica_sets.OWN_ANNOTATIONS}
+    restored = {key: value for key, value in meta.annotations(target).items() if key not in replica_sets.OWN_ANNOTATIONS}
+    changed["metadata"]["annotations"] = own | restored
+    return Rollback(changed, DONE, f'Rolled back deployment "{name}" to revision {revision}')

@@ -1,0 +1,61 @@
+"""Pure: how long a Job waits after failed pods before it creates the next one (backoff_utils.go)."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import meta, timestamps
+from kubette.kube_controller_manager import pods
+from kubette.kube_controller_manager.objects import status
+
+Object = dict[str, Any]
+
+BASE_S = 10.0
+CAP_S = 600.0
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """The failures since the last success. It outlives the pods, which may be deleted at once."""
+
+    failures: int = 0
+    last_failure: float = 0.0
+    # The uids of the pods that it has taken into account and that the next sync may see again.
+    seen: frozenset[str] = frozenset()
+
+    def after(self, finished: Sequence[Object]) -> "Record":
+        """Return the record with these pods in it. One that has not succeeded has failed."""
+        failures = self.failures
+        last_failure = self.last_failure
+        new = [pod for pod in finished if meta.uid(pod) not in self.seen]
+        # Of two pods that ended in the same second, the success counts as the later one.
+        for pod in sorted(new, key=lambda pod: (finished_at(pod), pods.phase(pod) == "Succeeded")):
+            if pods.phase(pod) == "Succeeded":
+                failures = 0
+            else:
+                failures += 1
+                last_failure = finished_at(pod)
+        return Record(failures, last_failure, frozenset(map(meta.uid, finished)))
+
+    def left_s(self, now: float) -> float:
+        if self.failures == 0:
+            return 0.0
+        doublings = min(self.failures - 1, 10)
+        delay_s = min(CAP_S, BASE_S * (1 << doublings))
+        return max(0.0, self.last_failure + delay_s - now)
+
+
+def finished_at(pod: Object) -> float:
+    """Return when the last container ended, or else the best guess that the pod allows."""
+    ends = []
+    for container in [*(status(pod).get("containerStatuses") or ()), *pods.sidecar_statuses(pod)]:
+        terminated = (container.get("state") or {}).get("terminated") or {}
+        ends.append(terminated.get("finishedAt"))
+    if ends and all(ends):
+        return max(timestamps.parse_time(str(end)) for end in ends)
+    ready = pods.ready_condition(pod) or {}
+    if ready.get("status") == "False" and ready.get("lastTransitionTime"):
+        return timestamps.parse_time(ready["lastTransitionTime"])
+    if deadline := meta.deletion_timestamp(pod):
+        return timestamps.parse_time(deadline) - int(pod["metadata"].get("deletionGracePeriodSeconds") or 0)
+    return timestamps.parse_time(meta.creation_timestamp(pod))

@@ -1,0 +1,77 @@
+"""Removing the tracking finalizer from pods, also from those that no running Job will ever count (upstream's orphan queue)."""
+
+from typing import Any
+
+from kubette.apimachinery import meta, status
+from kubette.client import resources
+from kubette.client.controller import DONE, Result
+from kubette.client.informer import Handler, Informer
+from kubette.client.rest import Client, PatchType
+from kubette.kube_controller_manager import objects, owners
+from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.job import plan
+
+Object = dict[str, Any]
+
+CONTROLLER_NAME = "kubernetes.io/job-controller"
+
+
+def is_managed_here(job: Object) -> bool:
+    return bool(objects.spec(job).get("managedBy", CONTROLLER_NAME) == CONTROLLER_NAME)
+
+
+async def release(client: Client, pod: Object, if_unchanged: bool = False) -> None:
+    """Remove the finalizer. A pod that is gone counts as released."""
+    if not plan.has_finalizer(pod):
+        return
+    metadata = {"uid": meta.uid(pod), "$deleteFromPrimitiveList/finalizers": [plan.FINALIZER]}
+    if if_unchanged:
+        metadata["resourceVersion"] = meta.resource_version(pod)
+    try:
+        await client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), {"metadata": metadata}, PatchType.STRATEGIC)
+    except status.ApiError as error:
+        if not status.is_not_found(error):
+            raise
+
+
+class OrphanPods:
+    """Releases the pods that have no controller, or whose Job is gone or finished. They would block their namespace."""
+
+    def __init__(self, context: Context, client: Client, jobs: Informer, pods: Informer) -> None:
+        self._client = client
+        self._jobs = jobs
+        self._pods = pods
+        self._controller = context.controller("job_orphan_pod", self.reconcile, (jobs, pods), context.options.concurrent_job_syncs)
+        pods.on_change(self._pod_changed)
+        jobs.add_handler(Handler(on_update=self._job_updated, on_delete=self._job_ended))
+
+    async def run(self) -> None:
+        await self._controller.run()
+
+    def _pod_changed(self, pod: Object) -> None:
+        if self._is_orphan(pod):
+            self._controller.enqueue(pod)
+
+    def _job_updated(self, old: Object, new: Object) -> None:
+        if plan.is_finished(new) or meta.uid(old) != meta.uid(new):
+            self._job_ended(old)
+
+    def _job_ended(self, job: Object) -> None:
+        for pod in owners.candidates(self._pods, job):
+            self._pod_changed(pod)
+
+    def _is_orphan(self, pod: Object) -> bool:
+        if not plan.has_finalizer(pod):
+            return False
+        ref = meta.controller_of(pod)
+        if ref is not None and (ref.get("apiVersion"), ref.get("kind")) != ("batch/v1", "Job"):
+            return False
+        job = owners.controller_of(self._jobs, pod)
+        return job is None or (is_managed_here(job) and plan.is_finished(job))
+
+    async def reconcile(self, key: str) -> Result:
+        pod = self._pods.get(key)
+        if pod is not None and self._is_orphan(pod):
+            # A Job may be adopting the pod at this moment, and then it needs the finalizer.
+            await release(self._client, pod, if_unchanged=True)
+        return DONE
