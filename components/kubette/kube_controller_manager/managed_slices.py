@@ -5,7 +5,7 @@ from typing import Any
 
 from kubette.apimachinery import meta, status
 from kubette.client import resources
-from kubette.client.informer import Informer
+from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes
@@ -35,7 +35,12 @@ class ManagedSlices:
                 self._unseen.get(key, set()).discard(meta.name(one))
                 enqueue_key(key)
 
-        self.cache.on_change(changed)
+        def updated(old: Object, new: Object) -> None:
+            # A slice whose labels were changed is missing from its old service.
+            changed(old)
+            changed(new)
+
+        self.cache.add_handler(Handler(changed, updated, changed))
 
     def of(self, key: str) -> list[Object]:
         return self.cache.store.by_index(self._manager, key)

@@ -160,8 +160,9 @@ def test_an_update_goes_from_the_top_and_remakes_each_with_the_new_revision() ->
     assert decided(stateful_set(), [member(0), member(1), member(2, "r2")], "r2") == ([], ["db-1"])
 
 
-def test_a_member_that_crashes_before_its_turn_comes_back_as_it_was() -> None:
-    assert decided(stateful_set(), [member(1), member(2, "r2")], "r2") == ([(0, False)], [])
+def test_a_set_without_a_partition_brings_a_member_back_as_it_was_before_its_turn() -> None:
+    updating = stateful_set() | {"status": {"currentReplicas": 1}}
+    assert decided(updating, [member(1), member(2, "r2")], "r2") == ([(0, False)], [])
 
 
 # Jobs

@@ -1,5 +1,8 @@
 """Starts jobs on schedule, and keeps their number and history within the CronJob's limits."""
 
+import contextlib
+import datetime
+import email.utils
 from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
@@ -7,13 +10,15 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_controller_uid
-from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.cronjob import plan
+from kubette.kube_controller_manager.own_writes import OwnWrites
 
 Object = dict[str, Any]
 
 OWNER = "controller-uid"
+CRON_JOB_DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/"
 LATE_S = 0.1  # wake a moment after the full minute, not a moment before
 
 
@@ -22,18 +27,23 @@ class CronJobController:
         self._client = context.client_of("cronjob-controller")
         self._recorder = context.recorder("cronjob-controller", self._client)
         self._clock = context.clock
+        self._own_writes = OwnWrites()
         self._cron_jobs = context.informer(resources.CRONJOBS)
         self._jobs = context.informer(resources.JOBS, {OWNER: by_controller_uid})
         caches = (self._cron_jobs, self._jobs)
         self._controller = context.controller("cronjob", self.reconcile, caches, context.options.concurrent_cron_job_syncs)
-        enqueue = self._controller.enqueue
-        self._cron_jobs.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-        self._jobs.on_change(self._job_changed)
+        self._cron_jobs.on_change(self._controller.enqueue)
+        self._jobs.add_handler(Handler(self._job_changed, self._job_updated, self._job_changed))
 
     def _job_changed(self, job: Object) -> None:
-        ref = meta.controller_of(job)
-        if ref is not None and ref.get("kind") == "CronJob":
-            self._controller.enqueue_key(f"{meta.namespace(job)}/{ref['name']}")
+        cron_job = owners.controller_of(self._cron_jobs, job)
+        if cron_job is not None:
+            self._controller.enqueue(cron_job)
+
+    def _job_updated(self, old: Object, new: Object) -> None:
+        if meta.controller_of(old) != meta.controller_of(new):
+            self._job_changed(old)
+        self._job_changed(new)
 
     async def run(self) -> None:
         await self._controller.run()
@@ -41,59 +51,66 @@ class CronJobController:
     async def reconcile(self, key: str) -> Result:
         cron_job = self._cron_jobs.get(key)
         if cron_job is None:
+            self._own_writes.forget(key)
             return DONE
+        if self._own_writes.is_stale(cron_job):
+            return DONE  # The job that was just started would look unexpected. The new status brings the next sync.
         cron_job = {"apiVersion": "batch/v1", "kind": "CronJob", **cron_job}
         jobs = self._jobs.store.by_index(OWNER, meta.uid(cron_job))
-        new_status = self._settle(cron_job, jobs)
+        new_status = await self._settle(cron_job, jobs)
         for job in plan.surplus(cron_job, jobs):
-            await self._delete(cron_job, job)
+            # A job that cannot be deleted must not keep the next one from starting.
+            with contextlib.suppress(status.ApiError):
+                await self._delete(cron_job, job)
         result = DONE
         try:
             if not meta.is_being_deleted(cron_job) and not objects.spec(cron_job).get("suspend"):
-                result = await self._start_if_due(cron_job, jobs, new_status)
+                result = await self._start_if_due(cron_job, new_status)
         finally:
-            if new_status != objects.status(cron_job):
-                await self._client.update(resources.CRONJOBS, objects.with_status(cron_job, new_status), "status")
+            shown = objects.without_zeros(new_status, "active", "lastSuccessfulTime")
+            if shown != objects.status(cron_job):
+                self._own_writes.note(await self._client.update(resources.CRONJOBS, objects.with_status(cron_job, shown), "status"))
         return result
 
-    def _settle(self, cron_job: Object, jobs: list[Object]) -> Object:
-        """Active jobs as they are now; those that finished are told and leave the list."""
-        new = objects.copy(objects.status(cron_job))
-        by_uid = {meta.uid(j): j for j in jobs}
+    async def _settle(self, cron_job: Object, jobs: list[Object]) -> Object:
+        """Return the status without the active jobs that have finished or are gone."""
+        listed = objects.status(cron_job).get("active") or []
+        unlisted = {meta.uid(job): job for job in jobs}
         active = []
-        for ref in new.get("active") or []:
-            job = by_uid.get(ref.get("uid", ""))
-            if job is None:
-                # Either too new for the cache, or gone: the name tells which when it is looked up next time.
-                if self._jobs.get(f"{meta.namespace(cron_job)}/{ref['name']}") is None and self._is_recent(ref, new):
-                    active.append(ref)
-                continue
-            kind = plan.finished_kind(job)
-            if not kind:
+        for ref in listed:
+            job = unlisted.pop(ref.get("uid", ""), None)
+            if job is None and await self._get_job(cron_job, ref) is None:
+                self._recorder.event(cron_job, events.NORMAL, "MissingJob", f"Active job went missing: {ref['name']}")
+            elif job is not None and (kind := plan.finished_kind(job)):
+                self._recorder.event(cron_job, events.NORMAL, "SawCompletedJob", f"Saw completed job: {meta.name(job)}, condition: {kind}")
+            else:
                 active.append(ref)
-                continue
-            self._recorder.event(cron_job, events.NORMAL, "SawCompletedJob", f"Saw completed job: {meta.name(job)}, condition: {kind}")
-            if kind == "Complete":
-                stamps = [s for s in (new.get("lastSuccessfulTime"), objects.status(job).get("completionTime")) if s]
-                if stamps:
-                    new["lastSuccessfulTime"] = max(stamps, key=timestamps.parse_time)
-        known = {r.get("uid") for r in active}
-        active += [_reference(j) for j in jobs if not plan.finished_kind(j) and meta.uid(j) not in known]
-        new.pop("active", None)
-        if active:
-            new["active"] = active
-        return new  # type: ignore[no-any-return]
+        for job in unlisted.values():
+            if not plan.finished_kind(job):
+                # It is not made active: `kubectl create job --from` does not count against the concurrency policy.
+                message = f"Saw a job that the controller did not create or forgot: {meta.name(job)}"
+                self._recorder.event(cron_job, events.WARNING, "UnexpectedJob", message)
+        return {**objects.status(cron_job), "active": active, "lastSuccessfulTime": plan.last_success(cron_job, jobs)}
 
-    def _is_recent(self, ref: Object, new: Object) -> bool:
-        stamp = new.get("lastScheduleTime")
-        return bool(stamp) and self._clock.wall() - timestamps.parse_time(str(stamp)) < 5.0
+    async def _get_job(self, cron_job: Object, ref: Object) -> Object | None:
+        """Ask the API server, because a new job may not be in the cache yet."""
+        try:
+            return await self._client.get(resources.JOBS, meta.namespace(cron_job), ref["name"])
+        except status.ApiError as error:
+            if not status.is_not_found(error):
+                raise
+        return None
 
-    async def _start_if_due(self, cron_job: Object, jobs: list[Object], new_status: Object) -> Result:
+    async def _start_if_due(self, cron_job: Object, new_status: Object) -> Result:
         now = self._clock.wall()
+        schedule = objects.spec(cron_job)["schedule"]
+        if "TZ" in schedule:
+            message = f'CRON_TZ or TZ used in schedule "{schedule}" is not officially supported, see {CRON_JOB_DOCS} for more details'
+            self._recorder.event(cron_job, events.WARNING, "UnsupportedSchedule", message)
         try:
             due = plan.due(cron_job, now)
         except plan.ScheduleError as error:
-            self._recorder.event(cron_job, events.WARNING, "UnparseableSchedule", str(error))
+            self._recorder.event(cron_job, events.WARNING, error.reason, str(error))
             return DONE  # until it is changed, it will not get better
         again = Result(due.next_at - now + LATE_S) if due.next_at is not None else DONE
         if due.at is None:
@@ -102,7 +119,11 @@ class CronJobController:
             message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
             self._recorder.event(cron_job, events.WARNING, "TooManyMissedTimes", message)
         if plan.is_too_late(cron_job, due.at, now):
-            self._recorder.event(cron_job, events.WARNING, "MissSchedule", f"Missed scheduled time to start a job: {timestamps.format_time(due.at)}")
+            missed = email.utils.format_datetime(datetime.datetime.fromtimestamp(due.at, datetime.UTC))
+            self._recorder.event(cron_job, events.WARNING, "MissSchedule", f"Missed scheduled time to start a job: {missed}")
+            return again
+        name = meta.name(plan.new_job(cron_job, due.at))
+        if any(ref["name"] == name for ref in new_status["active"]):
             return again
         policy = objects.spec(cron_job).get("concurrencyPolicy", "Allow")
         if policy == "Forbid" and new_status.get("active"):
@@ -111,11 +132,11 @@ class CronJobController:
             )
             return again
         if policy == "Replace":
-            for ref in list(new_status.get("active") or []):
-                running = next((j for j in jobs if meta.uid(j) == ref.get("uid")), None)
+            for ref in list(new_status["active"]):
+                running = await self._get_job(cron_job, ref)
                 if running is not None:
                     await self._delete(cron_job, running)
-            new_status.pop("active", None)
+                new_status["active"].remove(ref)
         await self._start(cron_job, due.at, new_status)
         return again
 
@@ -124,17 +145,18 @@ class CronJobController:
         try:
             job = await self._client.create(resources.JOBS, meta.namespace(cron_job), wanted)
         except status.ApiError as error:
+            if pod_control.is_namespace_terminating(error):
+                raise
             if not status.is_already_exists(error):
                 self._recorder.event(cron_job, events.WARNING, "FailedCreate", f"Error creating job: {error}")
                 raise
             # Started before, and the status was not written any more.
             job = await self._client.get(resources.JOBS, meta.namespace(cron_job), meta.name(wanted))
             if not meta.is_controlled_by(job, cron_job):
-                raise
+                return  # The name is another's. This run is skipped.
         else:
             self._recorder.event(cron_job, events.NORMAL, "SuccessfulCreate", f"Created job {meta.name(job)}")
-        if not plan.finished_kind(job) and not any(r.get("uid") == meta.uid(job) for r in new_status.get("active") or []):
-            new_status["active"] = [*(new_status.get("active") or []), _reference(job)]
+        new_status["active"].append(_reference(job))
         new_status["lastScheduleTime"] = timestamps.format_time(at)
 
     async def _delete(self, cron_job: Object, job: Object) -> None:

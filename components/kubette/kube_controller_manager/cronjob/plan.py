@@ -13,6 +13,7 @@ from typing import Any
 import cronsim
 
 from kubette.apimachinery import meta, timestamps
+from kubette.component_base import flags
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -33,7 +34,11 @@ _SHORTHANDS = {
 
 
 class ScheduleError(ValueError):
-    """The schedule or time zone cannot be read."""
+    """The schedule or time zone cannot be read. `reason` is that of upstream's event."""
+
+    def __init__(self, message: str, reason: str = "UnparseableSchedule") -> None:
+        super().__init__(message)
+        self.reason = reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +55,26 @@ def zone_of(cron_job: Object) -> datetime.tzinfo:
     try:
         return zoneinfo.ZoneInfo(name) if name else datetime.UTC
     except (zoneinfo.ZoneInfoNotFoundError, ValueError) as error:
-        raise ScheduleError(f"invalid timeZone: {name}: unknown time zone {name}") from error
+        raise ScheduleError(f'invalid timeZone: "{name}": unknown time zone {name}', "UnknownTimeZone") from error
+
+
+def _without_zone_prefix(cron_job: Object) -> Object:
+    """Older CronJobs begin their schedule with `TZ=` or `CRON_TZ=`. That zone wins over `timeZone`."""
+    prefixed = re.fullmatch(r"(?:CRON_)?TZ=(\S+)\s+(.*)", spec(cron_job)["schedule"])
+    if prefixed is None:
+        return cron_job
+    return {**cron_job, "spec": {**spec(cron_job), "timeZone": prefixed[1], "schedule": prefixed[2]}}
+
+
+def _period_s(schedule: str) -> int | None:
+    """Return the period of a schedule such as `@every 1h30m`, in whole seconds and at least one."""
+    word, _, duration = schedule.strip().partition(" ")
+    if word != "@every":
+        return None
+    try:
+        return max(1, int(flags.parse_duration(duration.strip())))
+    except ValueError as error:
+        raise ScheduleError(f'unparseable schedule: "{schedule}" : {error}') from error
 
 
 def _times(schedule: str, after: datetime.datetime) -> "cronsim.CronSim":
@@ -60,19 +84,20 @@ def _times(schedule: str, after: datetime.datetime) -> "cronsim.CronSim":
     try:
         return cronsim.CronSim(expression, after)
     except cronsim.CronSimError as error:
-        raise ScheduleError(f"unparseable schedule: {schedule!r}: {error}") from error
+        raise ScheduleError(f'unparseable schedule: "{schedule}" : {error}') from error
 
 
 def due(cron_job: Object, now: float) -> Due:
     """Raises ScheduleError."""
+    cron_job = _without_zone_prefix(cron_job)
     zone = zone_of(cron_job)
     earliest = timestamps.parse_time(status(cron_job).get("lastScheduleTime") or meta.creation_timestamp(cron_job))
     deadline = spec(cron_job).get("startingDeadlineSeconds")
     if deadline is not None:
         earliest = max(earliest, now - float(deadline))
-    every = re.fullmatch(r"@every\s+(\d+)([smh])", str(spec(cron_job)["schedule"]).strip())
-    if every:
-        return _due_every(int(every[1]) * {"s": 1, "m": 60, "h": 3600}[every[2]], earliest, now)
+    period_s = _period_s(spec(cron_job)["schedule"])
+    if period_s is not None:
+        return _due_every(period_s, earliest, now)
     at, missed = None, 0
     for moment in _times(spec(cron_job)["schedule"], datetime.datetime.fromtimestamp(earliest, zone)):
         stamp = moment.timestamp()
@@ -143,12 +168,25 @@ def finished_kind(job: Object) -> str:
     return next((c["type"] for c in status(job).get("conditions") or () if c["type"] in ("Complete", "Failed") and c["status"] == "True"), "")
 
 
+def _start_order(job: Object) -> tuple[bool, str, str]:
+    """A job that never started comes last."""
+    started = status(job).get("startTime") or ""
+    return not started, started, meta.name(job)
+
+
+def last_success(cron_job: Object, jobs: Sequence[Object]) -> str | None:
+    """Jobs that were started by hand count too."""
+    stamps = [status(job).get("completionTime") for job in jobs if finished_kind(job) == "Complete"]
+    stamps.append(status(cron_job).get("lastSuccessfulTime"))
+    return max(filter(None, stamps), key=timestamps.parse_time, default=None)
+
+
 def surplus(cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
     """Finished jobs beyond the history limits, the oldest."""
     found: list[Object] = []
     for kind, field, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
         limit = spec(cron_job).get(field)
         finished = [j for j in jobs if finished_kind(j) == kind]
-        finished.sort(key=lambda j: (status(j).get("startTime") or "", meta.name(j)))
+        finished.sort(key=_start_order)
         found += finished[: max(0, len(finished) - (default if limit is None else int(limit)))]
     return found

@@ -4,13 +4,14 @@ from typing import Any
 
 from kubette.apimachinery import meta, status
 from kubette.client import events, resources
-from kubette.client.controller import DONE, Result
-from kubette.client.informer import Handler
+from kubette.client.controller import DONE, NotYetError, Result
+from kubette.client.informer import Handler, wait_synced
 from kubette.client.store import split_key
 from kubette.component_base import version
-from kubette.kube_controller_manager import service_pods
+from kubette.kube_controller_manager import pod_control, service_pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoints import plan
+from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.service_watch import ServiceWatch
 
 Object = dict[str, Any]
@@ -25,55 +26,61 @@ class EndpointsController:
         caches = (self._watch.services, self._watch.pods, self._endpoints)
         self._controller = context.controller("endpoint", self.reconcile, caches, context.options.concurrent_endpoint_syncs)
         self._watch.connect(self._controller)
-        self._endpoints.on_change(self._controller.enqueue)
-        self._watch.services.add_handler(Handler(on_delete=self._service_deleted))
-        self._deleted: set[str] = set()
+        self._endpoints.add_handler(Handler(on_delete=self._endpoints_deleted))
+        self._own_writes = OwnWrites()
 
-    def _service_deleted(self, service: Object) -> None:
-        self._deleted.add(meta.key(service))
+    def _endpoints_deleted(self, endpoints: Object) -> None:
+        if self._watch.services.get(meta.key(endpoints)) is not None:
+            self._controller.enqueue(endpoints)
 
     async def run(self) -> None:
+        await wait_synced([self._endpoints])
+        # A service may have been deleted while no controller ran. Endpoints that are a leader's lock never had one.
+        for endpoints in self._endpoints.list():
+            if plan.LEADER not in meta.annotations(endpoints):
+                self._controller.enqueue(endpoints)
         await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
-        service, existing = self._watch.services.get(key), self._endpoints.get(key)
+        service = self._watch.services.get(key)
         if service is None:
-            await self._delete_leftover(key, existing)
+            self._own_writes.forget(key)
+            await self._delete(key)
             return DONE
-        self._deleted.discard(key)
         if not service_pods.has_endpoints(service):
             return DONE
-        members = self._watch.members(service, include_terminating=bool((service["spec"]).get("publishNotReadyAddresses")))
+        existing = self._endpoints.get(key)
+        if existing is not None and self._own_writes.is_stale(existing):
+            raise NotYetError(f"the cache does not show the last write of endpoints {key} yet")
+        members = self._watch.members(service, include_terminating=bool(service["spec"].get("publishNotReadyAddresses")))
         wanted = plan.plan_endpoints(service, members, existing, managed_label=version.major_minor() >= (1, 33))
-        if wanted is None:
-            return DONE
-        try:
-            if existing is None:
-                await self._client.create(resources.ENDPOINTS, split_key(key)[0], wanted)
-            else:
-                await self._client.update(resources.ENDPOINTS, wanted)
-        except status.ApiError as error:
-            if any(c.get("reason") == "NamespaceTerminating" for c in error.details.get("causes") or ()):
-                return DONE
-            if not status.is_conflict(error) and not status.is_already_exists(error):
-                verb, reason = ("create", "FailedToCreateEndpoint") if existing is None else ("update", "FailedToUpdateEndpoint")
-                reference = {**wanted, "apiVersion": "v1", "kind": "Endpoints"}
-                self._recorder.event(reference, events.WARNING, reason, f"Failed to {verb} endpoint {key}: {error}")
-            raise
+        if wanted is not None:
+            await self._write(key, wanted, is_new=existing is None)
         return DONE
 
-    async def _delete_leftover(self, key: str, existing: Object | None) -> None:
-        """The service is gone, and its Endpoints go with it, whoever wrote them. Those that never had one are their maker's: a lock, or an early bird."""
-        was_deleted = key in self._deleted
-        self._deleted.discard(key)
-        if existing is None or plan.LEADER in meta.annotations(existing):
-            return
-        if not was_deleted and service_pods.TRIGGER_TIME not in meta.annotations(existing):
-            return
-        namespace, name = split_key(key)
+    async def _write(self, key: str, wanted: Object, is_new: bool) -> None:
         try:
-            await self._client.delete(resources.ENDPOINTS, namespace, name, uid=meta.uid(existing))
+            if is_new:
+                written = await self._client.create(resources.ENDPOINTS, meta.namespace(wanted), wanted)
+            else:
+                written = await self._client.update(resources.ENDPOINTS, wanted)
         except status.ApiError as error:
-            if not status.is_not_found(error):
-                self._deleted.add(key)
+            if pod_control.is_namespace_terminating(error):
+                return
+            if status.is_conflict(error) or status.is_already_exists(error):
+                raise
+            if is_new:
+                self._recorder.event(wanted, events.WARNING, "FailedToCreateEndpoint", f"Failed to create endpoint for service {key}: {error}")
+            else:
+                self._recorder.event(wanted, events.WARNING, "FailedToUpdateEndpoint", f"Failed to update endpoint {key}: {error}")
+            raise
+        self._own_writes.note(written)
+
+    async def _delete(self, key: str) -> None:
+        """The service is gone, and its Endpoints go with it, whoever wrote them."""
+        existing = self._endpoints.get(key)
+        try:
+            await self._client.delete(resources.ENDPOINTS, *split_key(key), uid=meta.uid(existing or {}))
+        except status.ApiError as error:
+            if not status.is_not_found(error) and not status.is_conflict(error):
                 raise

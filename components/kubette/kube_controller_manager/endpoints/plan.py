@@ -1,6 +1,7 @@
 """Pure: the subsets of one service's Endpoints."""
 
 import ipaddress
+import math
 from collections.abc import Sequence
 from typing import Any
 
@@ -9,6 +10,7 @@ from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.objects import spec
 
 Object = dict[str, Any]
+_PortKey = tuple[str, int, str, str]  # name, number, protocol, appProtocol
 
 CAPACITY_MAX = 1000  # addresses in one Endpoints object, upstream's limit
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
@@ -17,40 +19,51 @@ LEADER = "control-plane.alpha.kubernetes.io/leader"  # an Endpoints object that 
 
 
 def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
-    """Addresses that share their ports share a subset; within it, ready and not ready ones apart (RepackSubsets)."""
+    """Ports that the same pods serve share a subset (RepackSubsets). Within it, ready and not ready addresses are apart."""
+    addresses = {}
+    for pod in members:
+        if (address := _address(service, pod)) is not None:
+            addresses[meta.uid(pod)] = address
+    reachable = [pod for pod in members if meta.uid(pod) in addresses]
+    if not spec(service).get("ports"):
+        return [_subset(service, reachable, addresses)] if reachable else []
+    pods_by_port: dict[_PortKey, list[Object]] = {}
+    for pod in reachable:
+        for port in service_pods.ports(service, pod):
+            key = (port["name"], port["port"], port["protocol"], port.get("appProtocol", ""))
+            pods_by_port.setdefault(key, []).append(pod)
+    ports_by_pods: dict[frozenset[str], list[_PortKey]] = {}
+    for key in sorted(pods_by_port):
+        ports_by_pods.setdefault(frozenset(map(meta.uid, pods_by_port[key])), []).append(key)
+    return [_subset(service, pods_by_port[keys[0]], addresses) | {"ports": _ports(keys)} for keys in ports_by_pods.values()]
+
+
+def _address(service: Object, pod: Object) -> Object | None:
+    """Return None if the pod has no address of the service's first family."""
     families = spec(service).get("ipFamilies") or ["IPv4"]
     version = 6 if families[0] == "IPv6" else 4
-    tolerate_unready = bool(spec(service).get("publishNotReadyAddresses"))
-    by_ports: dict[tuple[tuple[str, int, str, str], ...], Object] = {}
-    for pod in members:
-        address = next((ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version), None)
-        if address is None:
-            continue
-        entry: Object = {"ip": address, "targetRef": service_pods.target_reference(pod)}
-        if spec(pod).get("nodeName"):
-            entry["nodeName"] = spec(pod)["nodeName"]
-        host = service_pods.hostname(service, pod)
-        if host:
-            entry["hostname"] = host
-        found = service_pods.ports(service, pod)
-        if not found and spec(service).get("ports"):
-            continue  # none of the service's ports exists on this pod
-        key = tuple(sorted((p["name"], p["port"], p["protocol"], p.get("appProtocol", "")) for p in found))
-        subset = by_ports.setdefault(key, {"addresses": [], "notReadyAddresses": [], "ports": _ports(key)})
-        subset["addresses" if tolerate_unready or pods.is_ready(pod) else "notReadyAddresses"].append(entry)
-    result = []
-    for key in sorted(by_ports):
-        subset = {k: v for k, v in by_ports[key].items() if v}
-        for field in ("addresses", "notReadyAddresses"):
-            if field in subset:
-                subset[field] = sorted(subset[field], key=lambda a: (a["ip"], a["targetRef"]["uid"]))
-        result.append(subset)
-    return result
+    ip = next((ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version), None)
+    if ip is None:
+        return None
+    address: Object = {"ip": ip, "targetRef": service_pods.target_reference(pod)}
+    if spec(pod).get("nodeName"):
+        address["nodeName"] = spec(pod)["nodeName"]
+    if hostname := service_pods.hostname(service, pod):
+        address["hostname"] = hostname
+    return address
 
 
-def _ports(key: tuple[tuple[str, int, str, str], ...]) -> list[Object]:
+def _subset(service: Object, members: Sequence[Object], addresses: dict[str, Object]) -> Object:
+    subset: Object = {}
+    for pod in sorted(members, key=lambda pod: (addresses[meta.uid(pod)]["ip"], meta.uid(pod))):
+        is_ready = spec(service).get("publishNotReadyAddresses") or pods.is_ready(pod)
+        subset.setdefault("addresses" if is_ready else "notReadyAddresses", []).append(addresses[meta.uid(pod)])
+    return subset
+
+
+def _ports(keys: Sequence[_PortKey]) -> list[Object]:
     ports = []
-    for name, number, protocol, app_protocol in key:
+    for name, number, protocol, app_protocol in keys:
         port: Object = {"port": number, "protocol": protocol}
         if name:
             port = {"name": name, **port}
@@ -67,8 +80,12 @@ def truncate(found: list[Object]) -> bool:
         return False
     room = CAPACITY_MAX
     for field in ("addresses", "notReadyAddresses"):
+        wanted = sum(len(subset.get(field) or ()) for subset in found)
+        share = min(1.0, room / wanted) if wanted else 0.0
         for subset in found:
-            kept = (subset.get(field) or [])[: max(0, room)]
+            # Every subset loses the same proportion.
+            addresses = subset.get(field) or []
+            kept = addresses[: min(room, math.ceil(len(addresses) * share))]
             room -= len(kept)
             if kept:
                 subset[field] = kept

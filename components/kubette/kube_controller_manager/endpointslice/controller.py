@@ -4,17 +4,16 @@ from typing import Any
 
 from kubette.apimachinery import meta, status
 from kubette.client import events, resources
-from kubette.client.controller import DONE, Result
+from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager import service_pods
+from kubette.kube_controller_manager import objects, pod_control, service_pods
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.endpointslice import plan
+from kubette.kube_controller_manager.endpointslice import plan, topology
+from kubette.kube_controller_manager.endpointslice.topology import ZONE
 from kubette.kube_controller_manager.managed_slices import UNSEEN_RETRY_S, ManagedSlices
 from kubette.kube_controller_manager.service_watch import ServiceWatch
 
 Object = dict[str, Any]
-
-ZONE = "topology.kubernetes.io/zone"
 
 
 class EndpointSliceController:
@@ -29,7 +28,8 @@ class EndpointSliceController:
         self._controller = context.controller("endpoint_slice", self.reconcile, caches, context.options.concurrent_service_endpoint_syncs)
         self._watch.connect(self._controller)
         self._slices.on_change(self._controller.enqueue_key)
-        self._nodes.add_handler(Handler(on_update=self._node_updated))
+        self._nodes.add_handler(Handler(self._capacity_changed, self._node_updated, self._capacity_changed))
+        self._hinted: set[str] = set()  # the services that have automatic hints
 
     async def run(self) -> None:
         await self._controller.run()
@@ -38,28 +38,70 @@ class EndpointSliceController:
         if meta.labels(old).get(ZONE) != meta.labels(new).get(ZONE):
             for service in self._watch.services.list():
                 self._controller.enqueue(service)
+        elif meta.is_condition_true(old, "Ready") != meta.is_condition_true(new, "Ready"):
+            self._capacity_changed(new)
+
+    def _capacity_changed(self, _node: Object) -> None:
+        for key in self._hinted:
+            self._controller.enqueue_key(key)
 
     async def reconcile(self, key: str) -> Result:
         service = self._watch.services.get(key)
         if service is None:
             self._slices.forget(key)
+            self._hinted.discard(key)
             return DONE  # the garbage collector takes the slices: the service owns them
         if not service_pods.has_endpoints(service):
             return DONE
         if self._slices.are_behind(key):
             return Result(UNSEEN_RETRY_S)
         members = self._watch.members(service, include_terminating=True)
+        lost = [] if objects.spec(service).get("publishNotReadyAddresses") else list(filter(self._has_lost_its_node, members))
+        members = [pod for pod in members if pod not in lost]
         zones = {meta.name(n): zone for n in self._nodes.list() if (zone := meta.labels(n).get(ZONE))}
-        existing = self._slices.of(key)
-        decided = plan.plan_slices(service, members, existing, zones, self._per_slice_max)
+        zone_hints = self._zone_hints(service, members, zones)
+        decided = plan.plan_slices(service, members, self._slices.of(key), zones, self._per_slice_max, zone_hints)
+        failed = f"Error updating Endpoint Slices for Service {key}"
         try:
             await self._slices.write(key, decided)
         except status.ApiError as error:
-            if any(c.get("reason") == "NamespaceTerminating" for c in error.details.get("causes") or ()):
+            if pod_control.is_namespace_terminating(error):
                 return DONE
             if not status.is_conflict(error) and not status.is_not_found(error):
-                reference = {**service, "apiVersion": "v1", "kind": "Service"}
-                message = f"Error updating Endpoint Slices for Service {key}: {error}"
-                self._recorder.event(reference, events.WARNING, "FailedToUpdateEndpointSlices", message)
+                self._tell(service, events.WARNING, "FailedToUpdateEndpointSlices", f"{failed}: {error}")
             raise
+        if lost:
+            skipped = f"skipping Pod {meta.name(lost[0])} for Service {key}: Node {lost[0]['spec']['nodeName']} Not Found"
+            self._tell(service, events.WARNING, "FailedToUpdateEndpointSlices", f"{failed}: {skipped}")
+            raise NotYetError(skipped)
         return DONE
+
+    def _has_lost_its_node(self, pod: Object) -> bool:
+        node = objects.spec(pod).get("nodeName")
+        return node is not None and self._nodes.get(node) is None
+
+    def _zone_hints(self, service: Object, members: list[Object], zones: dict[str, str]) -> dict[str, str]:
+        """Allocate the automatic hints, and say in an event when they begin and why there are none."""
+        key = meta.key(service)
+        had_hints = key in self._hinted
+        self._hinted.discard(key)
+        hints: dict[str, str] = {}
+        for address_type in plan.address_types(service):
+            suffix = f", addressType: {address_type}"
+            if not topology.is_automatic(service):
+                if had_hints:
+                    self._tell(service, events.WARNING, "TopologyAwareHintsDisabled", f"Topology Aware Hints has been disabled{suffix}")
+                continue
+            ready = plan.ready_endpoints(service, members, address_type, zones)
+            try:
+                hints |= topology.allocate(ready, topology.cpu_shares(self._nodes.list()))
+            except topology.NoHintsError as error:
+                self._tell(service, events.WARNING, "TopologyAwareHintsDisabled", f"{error}{suffix}")
+                continue
+            self._hinted.add(key)
+            if not had_hints:
+                self._tell(service, events.NORMAL, "TopologyAwareHintsEnabled", f"Topology Aware Hints has been enabled{suffix}")
+        return hints
+
+    def _tell(self, service: Object, severity: str, reason: str, message: str) -> None:
+        self._recorder.event({**service, "apiVersion": "v1", "kind": "Service"}, severity, reason, message)

@@ -11,6 +11,7 @@ from typing import Any
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
+from kubette.kube_controller_manager.endpointslice import topology
 from kubette.kube_controller_manager.objects import spec
 
 Object = dict[str, Any]
@@ -25,6 +26,8 @@ def address_types(service: Object) -> list[str]:
     if families:
         return list(families)
     cluster_ip = spec(service).get("clusterIP") or ""
+    if cluster_ip in ("", "None"):
+        return ["IPv4", "IPv6"]
     return ["IPv6"] if ":" in cluster_ip else ["IPv4"]
 
 
@@ -49,9 +52,15 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
     host = service_pods.hostname(service, pod)
     if host:
         found["hostname"] = host
-    if found["conditions"]["ready"] and (hints := _hints(spec(service).get("trafficDistribution"), found)):
+    distribution = None if topology.is_automatic(service) else spec(service).get("trafficDistribution")
+    if found["conditions"]["ready"] and (hints := _hints(distribution, found)):
         found["hints"] = hints
     return found
+
+
+def ready_endpoints(service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str]) -> list[Object]:
+    found = [endpoint(service, pod, address_type, zones) for pod in members]
+    return [one for one in found if one is not None and one["conditions"]["ready"]]
 
 
 def _hints(distribution: str | None, one: Object) -> Object:
@@ -79,15 +88,24 @@ def _same(one: Object, other: Object) -> bool:
     return all((one.get(f) or None) == (other.get(f) or None) for f in fields)
 
 
-def plan_slices(service: Object, members: Sequence[Object], existing: Sequence[Object], zones: Mapping[str, str], per_slice_max: int) -> Changes:
-    """`existing` are the service's slices that we manage."""
+def plan_slices(
+    service: Object,
+    members: Sequence[Object],
+    existing: Sequence[Object],
+    zones: Mapping[str, str],
+    per_slice_max: int,
+    zone_hints: Mapping[str, str] | None = None,
+) -> Changes:
+    """`existing` are the service's slices that we manage. `zone_hints` maps addresses to zones, as `topology.allocate` does."""
     plan = Changes()
     wanted_labels, moment = labels(service), service_pods.trigger_time(service, members)
     types = address_types(service)
-    plan.delete += [s for s in existing if s["addressType"] not in types]
+    existing = [one for one in existing if not meta.is_being_deleted(one)]
+    # Those of an earlier service of this name are replaced, because the garbage collector is about to delete them.
+    plan.delete += [one for one in existing if one["addressType"] not in types or not _is_owned(one, service)]
     for address_type in types:
-        slices = [s for s in existing if s["addressType"] == address_type and not meta.is_being_deleted(s)]
-        groups, group_ports = _group(service, members, address_type, zones)
+        slices = [s for s in existing if s["addressType"] == address_type and _is_owned(s, service)]
+        groups, group_ports = _group(service, members, address_type, zones, zone_hints or {})
         before = len(plan.create)
         by_key: dict[bytes, list[Object]] = {}
         for one in slices:
@@ -108,11 +126,30 @@ def plan_slices(service: Object, members: Sequence[Object], existing: Sequence[O
                     plan.update.append(_updated(placeholder, [], wanted_labels, moment))
             else:
                 plan.create.append(_new_slice(service, address_type, [], [], wanted_labels, moment))
+    _reuse_deleted(plan, service)
+    if meta.is_being_deleted(service):
+        plan.create.clear()  # A new slice would hold up a deletion in the foreground.
     return plan
 
 
+def _is_owned(one: Object, service: Object) -> bool:
+    return any(ref.get("uid") == meta.uid(service) for ref in meta.owner_references(one))
+
+
+def _reuse_deleted(plan: Changes, service: Object) -> None:
+    """Turn a deletion and a creation into one update. The address type of a slice cannot change."""
+    for old in [one for one in plan.delete if _is_owned(one, service)]:
+        new = next((one for one in plan.create if one["addressType"] == old["addressType"]), None)
+        if new is None:
+            continue
+        plan.create.remove(new)
+        plan.delete.remove(old)
+        metadata = {**old["metadata"], **new["metadata"]}
+        plan.update.append({**new, "metadata": metadata})
+
+
 def _group(
-    service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str]
+    service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str], zone_hints: Mapping[str, str]
 ) -> tuple[dict[bytes, list[Object]], dict[bytes, list[Object]]]:
     groups: dict[bytes, list[Object]] = {}
     group_ports: dict[bytes, list[Object]] = {}
@@ -120,6 +157,8 @@ def _group(
         found = endpoint(service, pod, address_type, zones)
         if found is None:
             continue
+        if zone := zone_hints.get(found["addresses"][0]):
+            found["hints"] = {"forZones": [{"name": zone}]}
         ports = service_pods.ports(service, pod)
         key = ports_key(ports)
         group_ports.setdefault(key, ports)
