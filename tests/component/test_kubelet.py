@@ -1,5 +1,6 @@
 """The kubelet as a process between a real API server and a runtime of child processes; driven by the real kubectl and curl-like requests."""
 
+import http.server
 import json
 import os
 import shutil
@@ -7,6 +8,7 @@ import signal
 import ssl
 import subprocess
 import sys
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -14,10 +16,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import grpc
 import pytest
 
 from harness import apiserver, fake_cri
 from harness.ports import free_port
+from kubette.cri import api_pb2, services
 
 KUBECTL = Path(sys.executable).with_name("kubectl")
 pytestmark = [
@@ -26,6 +30,8 @@ pytestmark = [
     pytest.mark.skipif(not KUBECTL.exists(), reason="no kubectl in the virtual environment"),
 ]
 TIMEOUT_S = 30.0
+NODE_IP = "127.0.0.7"
+PODS = "/api/v1/namespaces/default/pods"
 
 
 class Node:
@@ -53,10 +59,10 @@ class Node:
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
         self.kubelet: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
+    def start(self, *flags: str) -> None:
         argv = [f"--config={self.directory}/config.yaml", f"--kubeconfig={self.server.kubeconfig}", f"--root-dir={self.directory}/root"]
         with (self.directory / "kubelet.log").open("ab") as log:
-            command = [sys.executable, "-m", "kubette.kubelet", *argv, "--hostname-override=n1", "-v=3"]
+            command = [sys.executable, "-m", "kubette.kubelet", *argv, "--hostname-override=n1", f"--node-ip={NODE_IP}", "-v=3", *flags]
             self.kubelet = subprocess.Popen(command, stdout=log, stderr=log)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
@@ -75,7 +81,46 @@ class Node:
         return found
 
     def create(self, *objects: dict[str, Any]) -> None:
-        self.kubectl("create", "--validate=false", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": list(objects)}))
+        for one in objects:
+            self.api("POST", f"/api/v1/namespaces/default/{one['kind'].lower()}s", one)
+
+    def api(self, method: str, path: str, body: Any = None) -> dict[str, Any]:
+        """A request to the API server, which costs far less than a kubectl. A patch is a strategic merge patch."""
+        kind = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"Authorization": f"Bearer {self.server.token}", "Content-Type": kind}
+        request = urllib.request.Request(self.server.url + path, json.dumps(body).encode() if body else None, headers, method=method)
+        try:
+            with urllib.request.urlopen(request, context=ssl._create_unverified_context(), timeout=10) as response:
+                found: dict[str, Any] = json.load(response)
+                return found
+        except urllib.error.HTTPError as error:
+            with error:
+                raise AssertionError(error.read().decode()) from None
+
+    def events(self, name: str, reason: str) -> list[str]:
+        found = self.api("GET", f"/api/v1/namespaces/default/events?fieldSelector=involvedObject.name={name},reason={reason}")
+        return [event["message"] for event in found["items"]]
+
+    def delete(self, name: str, grace_s: int) -> None:
+        self.api("DELETE", f"{PODS}/{name}?gracePeriodSeconds={grace_s}")
+
+    def wait_gone(self, name: str) -> None:
+        eventually(lambda: not self.api("GET", f"{PODS}?fieldSelector=metadata.name={name}")["items"])
+
+    def cri(self, method: str, request: Any) -> Any:
+        with grpc.insecure_channel(f"unix://{self.socket}") as channel:
+            return getattr(services.Stub(channel, services.RUNTIME_SERVICE), method)(request, timeout=TIMEOUT_S)
+
+    def in_runtime(self, entry: dict[str, Any]) -> api_pb2.ContainerStatus:
+        """What the runtime knows of the container of a `containerStatuses` entry."""
+        request = api_pb2.ContainerStatusRequest(container_id=entry["containerID"].removeprefix("containerd://"))
+        status: api_pb2.ContainerStatus = self.cri("ContainerStatus", request).status
+        return status
+
+    def stop_sandbox(self, name: str) -> None:
+        sandboxes = self.cri("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items
+        (ready,) = [one for one in sandboxes if one.metadata.name == name and one.state == api_pb2.SANDBOX_READY]
+        self.cri("StopPodSandbox", api_pb2.StopPodSandboxRequest(pod_sandbox_id=ready.id))
 
     def ask(self, path: str, token: str | None = apiserver.TOKEN) -> tuple[int, str]:
         request = urllib.request.Request(f"https://127.0.0.1:{self.port}{path}", headers={"Authorization": f"Bearer {token}"} if token else {})
@@ -128,13 +173,39 @@ def condition(obj: dict[str, Any], kind: str) -> dict[str, Any]:
 def pod(name: str, command: str, **spec: Any) -> dict[str, Any]:
     container = {"name": "main", "image": spec.pop("image", "busybox"), "command": ["sh", "-c", command], **spec.pop("container", {})}
     # A daemon's default token is given by no controller here.
+    metadata = {"name": name, "namespace": "default", "annotations": spec.pop("annotations", {})}
     base = {"nodeName": "n1", "automountServiceAccountToken": False, "terminationGracePeriodSeconds": 2, "containers": [container]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"}, "spec": {**base, **spec}}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**base, **spec}}
 
 
 def status_of(node: Node, name: str) -> dict[str, Any]:
-    status: dict[str, Any] = node.get("pod", name)["status"]
+    status: dict[str, Any] = node.api("GET", f"{PODS}/{name}")["status"]
     return status
+
+
+def wait_condition(node: Node, name: str, kind: str, **expected: str) -> dict[str, Any]:
+    """Wait until the pod has a condition of this type with these fields, and return the pod's status."""
+
+    def look() -> dict[str, Any]:
+        status = status_of(node, name)
+        assert any(c["type"] == kind and c.items() >= expected.items() for c in status["conditions"]), status
+        return status
+
+    found: dict[str, Any] = eventually(look)
+    return found
+
+
+def wait_ready(node: Node, name: str) -> dict[str, Any]:
+    return wait_condition(node, name, "Ready", status="True")
+
+
+def wait_failed(node: Node, name: str) -> dict[str, Any]:
+    eventually(lambda: status_of(node, name)["phase"] == "Failed")
+    return status_of(node, name)
+
+
+def shell(name: str, command: str, **fields: Any) -> dict[str, Any]:
+    return {"name": name, "image": "busybox", "command": ["sh", "-c", command], **fields}
 
 
 def test_the_node_registers_and_keeps_its_lease(node: Node) -> None:
@@ -214,6 +285,7 @@ def test_a_pod_that_does_not_fit_is_rejected(node: Node) -> None:
     status = eventually(lambda: found if (found := status_of(node, "big")).get("reason") else None)
     assert (status["phase"], status["reason"]) == ("Failed", "OutOfcpu")
     assert status["message"].startswith("Pod was rejected: Node didn't have enough resource: cpu, requested: 1000000, used: ")
+    assert status["observedGeneration"] == 1
     node.kubectl("delete", "pod", "big", "--timeout=20s")
 
 
@@ -266,6 +338,215 @@ def test_a_static_pod_begins_anew_when_its_file_is_put_back_before_it_has_ended(
     eventually(lambda: (tmp_path / "begun").read_text() == "\n\n")
     manifest.unlink()
     eventually(lambda: "moved-n1" not in node.kubectl("get", "pods", "-o", "name"))
+
+
+# Termination
+
+WAIT = "while :; do sleep 0.1; done"
+
+
+def test_readiness_goes_on_during_termination_and_a_second_delete_shortens_it(node: Node, tmp_path: Path) -> None:
+    probe = {"exec": {"command": ["test", "-e", "$(DIR)/ready"]}, "periodSeconds": 1, "failureThreshold": 1}
+    container = {"readinessProbe": probe, "env": [{"name": "DIR", "value": str(tmp_path)}]}
+    node.create(pod("slow", f"cd $DIR; trap 'rm ready' TERM; touch ready; {WAIT}", container=container))
+    wait_ready(node, "slow")
+    node.delete("slow", 600)
+    status = wait_condition(node, "slow", "Ready", status="False")
+    assert "running" in status["containerStatuses"][0]["state"]
+    node.delete("slow", 1)
+    node.wait_gone("slow")
+
+
+def test_all_hooks_begin_at_once_and_sidecars_get_their_signal_last_in_reverse_order(node: Node, tmp_path: Path) -> None:
+    story = tmp_path / "story"
+
+    def told(name: str, hook: str, **fields: Any) -> dict[str, Any]:
+        lifecycle = {"preStop": {"exec": {"command": ["sh", "-c", hook]}}}
+        return shell(name, f"trap 'echo {name} >>{story}; exit' TERM; touch {tmp_path}/{name}; {WAIT}", lifecycle=lifecycle, **fields)
+
+    sidecars = [told("first", f"touch {tmp_path}/hooked", restartPolicy="Always"), told("second", "echo secret; exit 1", restartPolicy="Always")]
+    main = told("main", f"until test -e {tmp_path}/hooked; do sleep 0.1; done")
+    node.create(pod("ordered", "", containers=[main], initContainers=sidecars))
+    eventually(lambda: all((tmp_path / name).exists() for name in ("first", "second", "main")))
+    wait_ready(node, "ordered")
+    node.delete("ordered", 600)
+    node.wait_gone("ordered")
+    assert story.read_text().split() == ["main", "second", "first"]
+    assert eventually(lambda: node.events("ordered", "FailedPreStopHook")) == ["PreStopHook failed"]
+
+
+def test_a_deletion_does_not_interrupt_the_start_of_a_container(node: Node) -> None:
+    starting = pod("starting", "exec sleep 1000", annotations={"fake/start-takes": "1"})
+    starting["metadata"]["finalizers"] = ["example.com/keep"]
+    node.create(starting)
+    eventually(lambda: node.events("starting", "Created"))
+    node.delete("starting", 30)
+    assert wait_failed(node, "starting")["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 143
+
+
+def test_a_pod_whose_sandbox_stopped_runs_again_although_the_clock_was_set_back(node: Node) -> None:
+    probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": 1}
+    node.create(pod("early", "exec sleep 1000", annotations={"fake/clock-ahead": "7200"}, container={"readinessProbe": probe}))
+    wait_ready(node, "early")
+    node.stop_sandbox("early")
+    eventually(lambda: status_of(node, "early")["containerStatuses"][0]["restartCount"] == 1)
+    wait_ready(node, "early")
+    assert eventually(lambda: node.events("early", "SandboxChanged"))
+
+
+# Readiness and probes
+
+
+def test_a_readiness_gate_is_followed_both_ways(node: Node) -> None:
+    node.create(pod("gated", "exec sleep 1000", readinessGates=[{"conditionType": "example.com/in-pool"}]))
+    wait_condition(node, "gated", "Ready", reason="ReadinessGatesNotReady")
+    for value in ("True", "False", "True"):
+        node.api("PATCH", f"{PODS}/gated/status", {"status": {"conditions": [{"type": "example.com/in-pool", "status": value}]}})
+        wait_condition(node, "gated", "Ready", status=value)
+
+
+class Redirecting(http.server.BaseHTTPRequestHandler):
+    """`/local` leads to `/away` on the same host, which leads to another host. All other paths fail."""
+
+    def do_GET(self) -> None:
+        location = {"/local": f"http://{self.headers['Host']}/away", "/away": "http://127.0.0.8/"}.get(self.path)
+        self.send_response(302 if location else 500)
+        self.send_header("Location", location or "")
+        self.end_headers()
+        self.wfile.write(self.path.encode())
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+def test_probes_and_hooks_of_a_host_network_pod_ask_the_nodes_address(node: Node) -> None:
+    with http.server.HTTPServer((NODE_IP, 0), Redirecting) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        port = server.server_address[1]
+        # The status of a hook's response does not matter.
+        container = {"readinessProbe": {"httpGet": {"path": "/local", "port": port}}, "lifecycle": {"postStart": {"httpGet": {"port": port}}}}
+        try:
+            node.create(pod("hosted", "exec sleep 1000", hostNetwork=True, container=container))
+            assert wait_ready(node, "hosted")["containerStatuses"][0]["restartCount"] == 0
+        finally:
+            server.shutdown()
+    warnings = eventually(lambda: node.events("hosted", "ProbeWarning"))
+    assert warnings == ["Readiness probe warning: Probe terminated redirects, Response body: /away"]
+    assert 'prober_probe_duration_seconds_count{container="main",namespace="default",pod="hosted"' in node.ask("/metrics/probes")[1]
+    node.delete("hosted", 1)
+    node.wait_gone("hosted")
+    assert "hosted" not in node.ask("/metrics/probes")[1]
+
+
+def test_a_sidecar_in_back_off_does_not_keep_the_others_from_starting(node: Node, tmp_path: Path) -> None:
+    sidecar = shell("sidecar", f"until test -e {tmp_path}/crash; do sleep 0.1; done; exit 1", restartPolicy="Always")
+    init = shell("init", f"touch {tmp_path}/crash; until test -e {tmp_path}/go; do sleep 0.1; done")
+    node.create(pod("beside", "exec sleep 1000", initContainers=[sidecar, init]))
+    eventually(lambda: node.events("beside", "BackOff"))
+    (tmp_path / "go").touch()
+    eventually(lambda: status_of(node, "beside")["containerStatuses"][0]["started"], timeout_s=8)
+    node.delete("beside", 1)
+
+
+# Volumes
+
+
+def test_volumes_reach_the_runtime_and_outlive_their_config_map(node: Node) -> None:
+    node.create(
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "files"}, "data": {"key": "value"}},
+        {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "reader"}},
+    )
+    volumes = [
+        {"name": "files", "configMap": {"name": "files"}},
+        {"name": "model", "image": {"reference": "model:1"}},
+        {"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}},
+        {"name": "unused", "secret": {"secretName": "missing"}},
+    ]
+    mounts = [
+        {"name": "files", "mountPath": "/files"},
+        {"name": "model", "mountPath": "/files/inner/model"},
+        {"name": "token", "mountPath": "/token"},
+    ]
+    user = os.geteuid() or 1000
+    spec = {"volumes": volumes, "serviceAccountName": "reader", "securityContext": {"runAsUser": user}}
+    node.create(pod("mounting", "exec sleep 1000", container={"volumeMounts": mounts}, **spec))
+    files, model, token, *_ = node.in_runtime(wait_ready(node, "mounting")["containerStatuses"][0]).mounts
+    assert (model.image.image, model.host_path, model.readonly) == ("sha256:model:1", "", True)
+    assert Path(files.host_path, "inner/model").is_dir()
+    assert Path(files.host_path).stat().st_mode & 0o7777 == 0o777
+    found = Path(token.host_path, "token").stat()
+    assert (found.st_mode & 0o777, found.st_uid) == (0o600, user)
+    node.api("DELETE", "/api/v1/namespaces/default/configmaps/files")
+    eventually(lambda: node.events("mounting", "FailedMount"))
+    node.stop_sandbox("mounting")
+    eventually(lambda: status_of(node, "mounting")["containerStatuses"][0]["restartCount"] == 1)
+    node.delete("mounting", 1)
+    node.wait_gone("mounting")
+
+
+# Resources
+
+
+def test_extended_resources_are_counted_and_a_critical_pod_preempts_for_them(node: Node) -> None:
+    def allocatable() -> Any:
+        return node.api("GET", "/api/v1/nodes/n1")["status"]["allocatable"].get("example.com/dongle")
+
+    node.api("PATCH", "/api/v1/nodes/n1/status", {"status": {"capacity": {"example.com/dongle": "1"}}})
+    assert eventually(allocatable) == "1"
+    wants = {"resources": {"limits": {"example.com/dongle": "1"}}}
+    node.create(pod("holder", "exec sleep 1000", container=wants))
+    wait_ready(node, "holder")
+    node.create(pod("late", "exec sleep 1000", container=wants))
+    assert wait_failed(node, "late")["reason"] == "OutOfexample.com/dongle"
+    node.create(pod("critical", "exec sleep 1000", container=wants, priorityClassName="system-node-critical"))
+    wait_ready(node, "critical")
+    assert wait_condition(node, "holder", "DisruptionTarget", reason="TerminationByKubelet")["reason"] == "Preempting"
+    node.api("PATCH", "/api/v1/nodes/n1/status", {"status": {"capacity": {"example.com/dongle": None}}})
+    eventually(lambda: allocatable() is None)
+
+
+def test_a_resize_reaches_the_runtime_unless_it_would_kill_the_container(node: Node) -> None:
+    def memory(amount: str) -> dict[str, Any]:
+        return {"requests": {"memory": amount}, "limits": {"memory": amount}}
+
+    def resize(group: str, name: str, amount: str) -> None:
+        node.api("PATCH", f"{PODS}/resized/resize", {"spec": {group: [{"name": name, "resources": memory(amount)}]}})
+
+    policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
+    sidecar = shell("sidecar", "exec sleep 1000", restartPolicy="Always", resources=memory("20Mi"), resizePolicy=policy)
+    node.create(pod("resized", "exec sleep 1000", container={"resources": memory("20Mi")}, initContainers=[sidecar]))
+    wait_ready(node, "resized")
+    resize("containers", "main", "5Mi")
+    status = wait_condition(node, "resized", "PodResizeInProgress", reason="Error")
+    assert "memory limit (5242880) below current usage (10485760)" in condition({"status": status}, "PodResizeInProgress")["message"]
+    (main,) = status["containerStatuses"]
+    assert (main["allocatedResources"], main["resources"]) == ({"memory": "5Mi"}, memory("20Mi"))
+    resize("containers", "main", "30Mi")
+    resize("initContainers", "sidecar", "40Mi")
+    eventually(lambda: status_of(node, "resized")["initContainerStatuses"][0]["resources"] == memory("40Mi"))
+    status = wait_ready(node, "resized")
+    assert not [c for c in status["conditions"] if c["type"].startswith("PodResize")]
+    entries = [*status["containerStatuses"], *status["initContainerStatuses"]]
+    assert [entry["restartCount"] for entry in entries] == [0, 1]
+    assert [node.in_runtime(entry).resources.linux.memory_limit_in_bytes for entry in entries] == [30 << 20, 40 << 20]
+
+
+def test_disk_pressure_evicts_the_biggest_writer_first_and_keeps_new_pods_out(node: Node) -> None:
+    """This is the last test that uses the node: the threshold stays met, so every pod goes in the end."""
+    node.create(pod("writer", "exec sleep 1000", annotations={"fake/disk-bytes": str(5 << 30)}), pod("quiet", "exec sleep 1000"))
+    wait_ready(node, "writer")
+    wait_ready(node, "quiet")
+    node.stop()
+    node.start("--eviction-hard=nodefs.available<1Ei")
+    status = wait_failed(node, "writer")
+    assert status["reason"] == "Evicted"
+    assert status["message"].startswith("The node was low on resource: ephemeral-storage. Threshold quantity: 1Ei, available: ")
+    assert "Container main was using " in status["message"]
+    wait_failed(node, "quiet")
+    versions = [int(node.api("GET", f"{PODS}/{name}")["metadata"]["resourceVersion"]) for name in ("writer", "quiet")]
+    assert versions == sorted(versions)
+    node.create(pod("newcomer", "exec sleep 1000"))
+    assert wait_failed(node, "newcomer")["message"] == "Pod was rejected: The node had condition: [DiskPressure]. "
 
 
 def test_an_unknown_flag_and_a_broken_file_end_the_start(tmp_path: Path) -> None:

@@ -2,6 +2,9 @@
 
 No namespaces, no images: any image exists unless its name contains "missing"; a container runs its command (`image` without one sleeps).
 A sandbox's address is of 127.0.0.0/8, so that probes reach a server the test starts. Run it as a program: `python fake_cri.py SOCKET`.
+
+A pod's annotations make it misbehave: `fake/start-takes` (seconds), `fake/clock-ahead` (seconds, for its first sandbox) and `fake/disk-bytes`.
+Every container uses 10Mi of memory.
 """
 
 import asyncio
@@ -15,6 +18,11 @@ from typing import Any
 import grpc
 
 from kubette.cri import api_pb2, services
+
+
+def _now(sandbox: api_pb2.PodSandboxConfig) -> int:
+    ahead_s = 0 if sandbox.metadata.attempt else int(sandbox.annotations.get("fake/clock-ahead", 0))
+    return time.time_ns() + ahead_s * 10**9
 
 
 class FakeRuntime:
@@ -59,7 +67,7 @@ class FakeRuntime:
     async def RunPodSandbox(self, request, context):
         number = next(self._ids)
         config = request.config
-        status = api_pb2.PodSandboxStatus(id=f"{number:064x}", metadata=config.metadata, state=api_pb2.SANDBOX_READY, created_at=time.time_ns())
+        status = api_pb2.PodSandboxStatus(id=f"{number:064x}", metadata=config.metadata, state=api_pb2.SANDBOX_READY, created_at=_now(config))
         status.labels.update(config.labels)
         status.annotations.update(config.annotations)
         status.linux.namespaces.options.CopyFrom(config.linux.security_context.namespace_options)
@@ -73,7 +81,9 @@ class FakeRuntime:
             for container in list(self.containers.values()):
                 if container["sandbox"] == request.pod_sandbox_id:
                     await self._stop(container, 0)
-            sandbox["status"].state = api_pb2.SANDBOX_NOTREADY
+            if sandbox["status"].state == api_pb2.SANDBOX_READY:
+                sandbox["status"].state = api_pb2.SANDBOX_NOTREADY
+                self._emit({"sandbox": request.pod_sandbox_id, "status": sandbox["status"]}, api_pb2.CONTAINER_STOPPED_EVENT)
         return api_pb2.StopPodSandboxResponse()
 
     async def RemovePodSandbox(self, request, context):
@@ -104,7 +114,8 @@ class FakeRuntime:
             id=f"{next(self._ids):064x}",
             metadata=config.metadata,
             state=api_pb2.CONTAINER_CREATED,
-            created_at=time.time_ns(),
+            created_at=_now(request.sandbox_config),
+            resources=api_pb2.ContainerResources(linux=config.linux.resources),
             image=config.image,
             image_ref=config.image.image,
             log_path=os.path.join(request.sandbox_config.log_directory, config.log_path),
@@ -121,6 +132,12 @@ class FakeRuntime:
         config, status = container["config"], container["status"]
         command = [*config.command, *config.args] or ["sleep", "1000000"]
         environment = {**os.environ, **{e.key: e.value.decode() for e in config.envs}}
+        sandbox = self.sandboxes[container["sandbox"]]["config"]
+        try:
+            await asyncio.sleep(float(sandbox.annotations.get("fake/start-takes", 0)))
+        except asyncio.CancelledError:
+            status.state, status.exit_code, status.reason = api_pb2.CONTAINER_EXITED, 128, "StartError"
+            raise
         try:
             process = await asyncio.create_subprocess_exec(
                 *command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT, env=environment, start_new_session=True
@@ -130,7 +147,7 @@ class FakeRuntime:
             status.finished_at = time.time_ns()
             await context.abort(grpc.StatusCode.UNKNOWN, f'failed to create containerd task: exec: "{command[0]}": {error.strerror}')
         self.processes[status.id] = process
-        status.state, status.started_at = api_pb2.CONTAINER_RUNNING, time.time_ns()
+        status.state, status.started_at = api_pb2.CONTAINER_RUNNING, _now(sandbox)
         self._emit(container, api_pb2.CONTAINER_STARTED_EVENT)
         task = asyncio.get_running_loop().create_task(self._follow(container, process))
         self._tasks.add(task)
@@ -146,7 +163,7 @@ class FakeRuntime:
         code = await process.wait()
         status.exit_code = 128 - code if code < 0 else code
         status.reason = "Completed" if code == 0 else "Error"
-        status.finished_at, status.state = time.time_ns(), api_pb2.CONTAINER_EXITED
+        status.finished_at, status.state = _now(self.sandboxes[container["sandbox"]]["config"]), api_pb2.CONTAINER_EXITED
         container["exited"].set()
         self._emit(container, api_pb2.CONTAINER_STOPPED_EVENT)
 
@@ -213,7 +230,18 @@ class FakeRuntime:
         return api_pb2.ExecSyncResponse(stdout=out, stderr=err, exit_code=process.returncode)
 
     async def ListContainerStats(self, request, context):
-        return api_pb2.ListContainerStatsResponse()
+        response = api_pb2.ListContainerStatsResponse()
+        for container in self.containers.values():
+            status = container["status"]
+            if status.state == api_pb2.CONTAINER_RUNNING:
+                stats = response.stats.add(attributes=api_pb2.ContainerAttributes(id=status.id, metadata=status.metadata, labels=status.labels))
+                stats.memory.usage_bytes.value = stats.memory.working_set_bytes.value = 10 << 20
+                stats.writable_layer.used_bytes.value = int(self.sandboxes[container["sandbox"]]["config"].annotations.get("fake/disk-bytes", 0))
+        return response
+
+    async def UpdateContainerResources(self, request, context):
+        self.containers[request.container_id]["status"].resources.linux.CopyFrom(request.linux)
+        return api_pb2.UpdateContainerResourcesResponse()
 
     async def ListPodSandboxStats(self, request, context):
         return api_pb2.ListPodSandboxStatsResponse()

@@ -5,7 +5,6 @@ crash; containers, their labels and the API server hold everything.
 """
 
 import asyncio
-import json
 from collections.abc import Callable
 from typing import Any
 
@@ -16,30 +15,35 @@ from kubette.kubelet.containers import container_config
 from kubette.kubelet.containers.container_inputs import ContainerInputs
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
+from kubette.kubelet.containers.pod_resizer import PodResizer
 from kubette.kubelet.containers.pod_runner import PodRunner
-from kubette.kubelet.cri.cri_client import CriClient, CriError
-from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
-from kubette.kubelet.decisions import pod_actions, resize
+from kubette.kubelet.cri.cri_client import CriClient
+from kubette.kubelet.cri.runtime_state import PodRuntime
+from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.allocations import Allocations
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.probes.prober import Prober
-from kubette.kubelet.status import container_statuses, pod_status
+from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
+from kubette.kubelet.volumes import persistent
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
+from kubette.stdx.cluster_time import ClusterClock
 
 log = logs.logger(__name__)
 
 MOUNT_BACKOFF = Backoff(base_s=0.5, cap_s=122.0)  # nestedpendingoperations' exponential back-off
 NETWORK_RETRY_S = 5.0  # the network's becoming ready wakes all pods; this is for a lost wake-up
 SANDBOX_RETRY_S = 2.0
+RESIZE_RETRY_S = 2.0
 HOUSEKEEPING_S = 10.0
 
 
@@ -71,9 +75,11 @@ class Agent:
         self._recorder, self._clock, self._release, self._features = recorder, clock, release, features
         self._node, self._groups, self._mirrors_changed = node, groups, mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
+        self._cluster_clock = ClusterClock(clock)
         self._rejected: set[str] = set()
         self._mount_failures: dict[str, int] = {}
-        self._resizes: dict[str, tuple[str, str, str] | None] = {}  # condition, reason, message
+        self._allocations = Allocations(recorder)
+        self._resizer = PodResizer(cri, runner, groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()
 
     # In and out
@@ -99,8 +105,10 @@ class Agent:
                 return
         if uid in self._rejected and not pod_spec.is_deleted(pod):
             return
-        if old is None and not pod_spec.is_deleted(pod) and not pod_spec.is_finished(pod.get("status") or {}) and self._reject(pod):
+        if old is None and not pod_spec.is_finished(pod.get("status") or {}) and not self._maybe_admit(pod):
             return
+        self._allocations.desire(pod)
+        self._retry_resizes()
         self.workers.update(pod)
         if old is None and pod_spec.is_finished(pod.get("status") or {}):
             # It ended before this kubelet began.
@@ -117,6 +125,7 @@ class Agent:
         if pod_spec.is_static(pod):
             self._mirrors_changed()
         self.workers.remove(pod)
+        self._retry_resizes()
         if not self.workers.knows(uid):
             # The same pod may come back with an old state of the cluster, and must not be over then: its containers start again.
             self.statuses.forget(uid)
@@ -126,33 +135,60 @@ class Agent:
     def _active(self) -> list[Pod]:
         """The pods that are admitted and not finished, with what is allocated to them."""
         return [
-            resize.allocated(self.shown(p))
+            self._allocations.applied(p)
             for p in self._pods.pods()
             if pod_spec.uid(p) not in self._rejected and not self.workers.is_finished(pod_spec.uid(p)) and not self._has_finished(p)
         ]
 
-    def _reject(self, pod: Pod) -> bool:
-        rejection = self._node.admit(pod, self._active())
-        if rejection is None:
+    def _maybe_admit(self, pod: Pod) -> bool:
+        """Admit a pod that is new to this kubelet, or reject it. A critical pod that does not fit preempts others."""
+        held = resize.allocated(pod)
+        others = [other for other in self._active() if pod_spec.uid(other) != pod_spec.uid(pod)]
+        victims: list[Pod] = []
+        rejection = None
+        if not pod_spec.is_deleted(pod):
+            if pod_spec.is_critical(pod) and (shortages := admission.shortages(held, others, self._node.allocatable())):
+                try:
+                    victims = preemption.victims(held, others, shortages)
+                except preemption.NoVictims as error:
+                    # A static pod runs all the same: the control plane must come up on a small host too.
+                    rejection = None if pod_spec.is_static(pod) else admission.Rejection("UnexpectedAdmissionError", str(error))
+            rejection = rejection or self._node.admit(held, [other for other in others if other not in victims])
+            if not persistent.has_begun(pod):
+                rejection = admission.under_pressure(pod, self._node.evicting.conditions(self._cluster_clock.monotonic())) or rejection
+        if rejection is not None:
+            self._reject(pod, rejection)
             return False
+        for victim in victims:
+            self._recorder.pod(victim, WARNING, preemption.REASON, preemption.MESSAGE)
+            reason = (preemption.REASON, preemption.MESSAGE)
+            termination = Termination(reason=reason, is_disruption=True, disruption_message=preemption.DISRUPTION_MESSAGE)
+            self.workers.terminate(pod_spec.uid(victim), termination)
+        self._allocations.admit(pod)
+        return True
+
+    def _reject(self, pod: Pod, rejection: admission.Rejection) -> None:
         uid = pod_spec.uid(pod)
         self._rejected.add(uid)
         self._recorder.pod(pod, WARNING, rejection.reason, rejection.message)
-        status = {
-            **(pod.get("status") or {}),
-            "phase": "Failed",
-            "reason": rejection.reason,
-            "message": f"Pod was rejected: {rejection.message}",
-            "startTime": timestamps.format_time(self._clock.wall()),
-        }
-        self.statuses.set(pod, status)
-        return True
+        inputs = self._inputs_of(pod, Termination(), is_terminal=False)
+        status = pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
+        if persistent.has_begun(pod):
+            # An earlier kubelet admitted it, and its containers may still run.
+            self.workers.update(pod)
+            self.workers.terminate(uid, Termination(reason=(status["reason"], status["message"])))
+        else:
+            self.statuses.set(pod, status)
 
-    def evict(self, pod: Pod, signal: str, termination: Termination) -> None:
-        """End the pod for the node's sake; its status says why."""
+    def _retry_resizes(self) -> None:
+        for uid in self._allocations.retry(self._active, self._node.allocatable):
+            self.workers.wake(uid)
+
+    def evict(self, pod: Pod, signal: str, termination: Termination, annotations: dict[str, str] | None = None) -> None:
+        """End the pod for the node's sake. Its status says why, and `annotations` go onto the event."""
         self.measures.evictions.inc(signal)
         if termination.reason is not None:
-            self._recorder.pod(pod, WARNING, *termination.reason)
+            self._recorder.pod(pod, WARNING, *termination.reason, annotations=annotations)
         self.workers.terminate(pod_spec.uid(pod), termination)
 
     def _has_finished(self, pod: Pod) -> bool:
@@ -163,6 +199,20 @@ class Agent:
         self.workers.wake(uid)
         if not self.workers.knows(uid):
             self.housekeeping_wake.set()
+
+    def probed(self, uid: str) -> None:
+        """A probe has a new result. Readiness is shown at once, because the pod's worker may be waiting for a container to stop."""
+        pod = self._pods.get(uid)
+        runtime = self._runtime.get(uid)
+        if pod is not None and runtime is not None and not self._has_finished(pod):
+            self._set_status(pod, runtime)
+        self.workers.wake(uid)
+
+    def sandbox_ready(self, pod: Pod) -> None:
+        """Since 1.36 the pod shows that it has a sandbox while its images are still being pulled."""
+        known = self.statuses.get(pod_spec.uid(pod))
+        if known is not None and self._release >= (1, 36):
+            self.statuses.set(pod, pod_status.with_sandbox(known, self._clock.wall()))
 
     def runtime_of(self, uid: str) -> PodRuntime | None:
         """As the last step saw it."""
@@ -184,13 +234,11 @@ class Agent:
         known = self.statuses.get(pod_spec.uid(pod))
         if known is None:
             return pod
-        conditions = list(known.get("conditions") or [])
-        own = {c["type"] for c in conditions}
+        own = [c for c in known.get("conditions") or () if status_patch.is_kubelets(c)]
+        own_types = pod_status.OWN_CONDITIONS | {c["type"] for c in own}
         api = self._pods.api_pod(pod) or pod
-        own_types = pod_status.OWN_CONDITIONS
-        others = {c["type"]: c for c in (api.get("status") or {}).get("conditions") or [] if c["type"] not in own_types}
-        conditions = [others.get(c["type"], c) for c in conditions] + [c for t, c in others.items() if t not in own]
-        return {**pod, "status": {**known, "conditions": conditions}}
+        others = [c for c in (api.get("status") or {}).get("conditions") or () if c["type"] not in own_types]
+        return {**pod, "status": {**known, "conditions": own + others}}
 
     def _inputs_of(self, pod: Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
         uid = pod_spec.uid(pod)
@@ -204,8 +252,7 @@ class Agent:
                 ready.setdefault(container_id, bool(entry.get("ready")))
             if container_id and spec.get("startupProbe"):
                 started.setdefault(container_id, bool(entry.get("started")))
-        for container_id in self._runner.starting:
-            started[container_id] = False
+        allocation = None if is_terminal else self._allocations.get(uid)
         return container_statuses.Inputs(
             now=self._clock.wall(),
             release=self._release,
@@ -217,15 +264,16 @@ class Agent:
             is_terminal=is_terminal,
             terminated_reason=termination.reason,
             is_disruption=termination.is_disruption,
-            resize=None if is_terminal else self._resizes.get(uid),
+            disruption_message=termination.disruption_message,
+            resize=(resize.PENDING, *allocation.pending) if allocation and allocation.pending else None,
+            resize_progress=allocation.progress if allocation else None,
+            actuated=allocation.actuated if allocation and allocation.progress else None,
             shows_stop_signal=self._features["ContainerStopSignals"],
         )
 
-    def _set_status(
-        self, pod: Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False, is_resized: bool = False
-    ) -> dict[str, Any]:
-        """`is_resized`: the pod's resources are those that it has now; else it has what its status says."""
-        pod = self.shown(pod) if is_resized else resize.allocated(self.shown(pod))
+    def _set_status(self, pod: Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False) -> dict[str, Any]:
+        # A step may have taken long, and the pod's newest generation is the one to report on.
+        pod = self._allocations.applied(self.shown(self._pods.get(pod_spec.uid(pod)) or pod))
         old = pod.get("status") or {}
         if pod_spec.is_finished(old) and not runtime.containers:
             # It ended before (or was rejected and never began) and left no trace here: what is known of it stays.
@@ -234,7 +282,11 @@ class Agent:
         status = pod_status.compute_status(pod, runtime, self._inputs_of(pod, termination or Termination(), is_terminal=is_terminal))
         if status["phase"] == "Running" and old.get("phase") != "Running":
             self.measures.pod_runs(pod_spec.uid(pod))
-        self.statuses.set(pod, status)
+        if pod_spec.is_finished(status) and not pod_spec.is_finished(old) and runtime.running():
+            # Controllers and the scheduler take a final phase to mean that nothing runs, and sidecars may outlive a failed init container.
+            self.statuses.set(pod, {**status, "phase": old.get("phase") or "Pending"})
+        else:
+            self.statuses.set(pod, status)
         return status
 
     async def _look(self, uid: str) -> PodRuntime:
@@ -249,10 +301,8 @@ class Agent:
         """Bring the pod nearer to its spec."""
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
-        wanted = resize.plan(self.shown(pod), self._active, self._node.allocatable())
-        self._resizes[uid] = (resize.PENDING, *wanted.pending) if wanted.pending else None
         status = self._set_status(pod, runtime)
-        pod = {**pod, "spec": wanted.pod["spec"]}
+        pod = self._allocations.applied(pod)
         if pod_spec.is_finished(status):
             return SyncOutcome(is_terminal=True)
         deadline_s = self._past_deadline(pod, status)
@@ -264,63 +314,43 @@ class Agent:
         if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):
             self._recorder.pod(pod, WARNING, "NetworkNotReady", f"network is not ready: {network_error}")
             return SyncOutcome(after_s=NETWORK_RETRY_S)
+        allocation = self._allocations.get(uid)
         try:
-            self._groups.ensure(pod)
+            self._groups.widen(allocation.actuated if allocation else pod, pod)
         except OSError as error:
             self._recorder.pod(pod, WARNING, "FailedCreatePodContainer", f"unable to ensure pod container exists: {error.strerror}")
-            if not runtime.running():  # else a lower limit may become possible when its containers have theirs
+            if not runtime.running():
                 return SyncOutcome(after_s=SANDBOX_RETRY_S)
-        if (retry_s := await self._mount(pod)) is not None:
-            return SyncOutcome(after_s=retry_s)
+        is_mounted, mount_retry_s = await self._mount(pod)
+        if not is_mounted:
+            return SyncOutcome(after_s=_soonest(mount_retry_s, deadline_s))
         self.prober.add_pod(pod)
+        outcome = await self._act(pod, runtime)
+        return SyncOutcome(outcome.is_terminal, _soonest(outcome.after_s, mount_retry_s, deadline_s))
+
+    async def _act(self, pod: Pod, runtime: PodRuntime) -> SyncOutcome:
+        """Stop, start and resize the pod's containers."""
+        uid = pod_spec.uid(pod)
         actions = pod_actions.compute_pod_actions(pod, runtime, self.prober.results(uid))
-        actions.resize(runtime, wanted.changes)
-        acts = (
-            wanted.changes
-            or actions.kill_pod
-            or actions.create_sandbox
-            or actions.kill
-            or actions.start
-            or actions.start_init
-            or actions.start_ephemeral
-            or actions.restart_all
-        )
-        retry_after_s: float | None = None
+        changes = self._resizer.changes(pod, runtime)
+        actions.resize(runtime, changes or ())
         try:
             retry_after_s = await self._runner.sync(self.shown(pod), runtime, actions)
         except StartError as error:
             log.error("Pod sandbox could not be created", err=error.message, pod=pod_spec.key(pod))
             retry_after_s = SANDBOX_RETRY_S
-        is_resized = bool(wanted.changes) and await self._resize(pod, runtime, wanted.changes)
-        if acts:
-            # Shown at once, not only when the runtime's events come back.
-            runtime = await self._look(uid)
-            status = self._set_status(pod, runtime, is_resized=is_resized)
-            if pod_spec.is_finished(status):
-                return SyncOutcome(is_terminal=True)
-            if actions.start_init and retry_after_s is None and not any(c.name in actions.start_init for c in runtime.running()):
-                # A short init container is over already.
-                retry_after_s = 0.0
-        delays = [d for d in (retry_after_s, deadline_s) if d is not None]
-        return SyncOutcome(after_s=min(delays) if delays else None)
-
-    async def _resize(self, pod: Pod, runtime: PodRuntime, changes: list[resize.Change]) -> bool:
-        """Give running containers their new resources; answers whether they have them. Those that restart for it have them already."""
-        resized = [c for c in pod_spec.all_containers(pod) if any(change.container == c["name"] for change in changes)]
-        resources = [{"name": c["name"], "resources": c.get("resources") or {}} for c in resized]
-        told = json.dumps({"containers": resources, "generation": pod["metadata"].get("generation", 0)}, separators=(",", ":"))
-        self._recorder.pod(pod, NORMAL, "ResizeStarted", f"Pod resize started: {told}")
-        try:
-            for change in changes:
-                latest = runtime.latest(change.container)
-                if not change.restarts and latest is not None and latest.state is ContainerState.RUNNING:
-                    await self._runner.resize(pod, change.container, latest)
-        except CriError as error:
-            self._resizes[pod_spec.uid(pod)] = (resize.IN_PROGRESS, "Error", str(error))
-            self._recorder.pod(pod, WARNING, "ResizeError", f"Pod resize error: {error}")
-            return False
-        self._recorder.pod(pod, NORMAL, "ResizeCompleted", f"Pod resize completed: {told}")
-        return True
+        if changes is not None and not await self._resizer.finish(pod, runtime, changes, actions.killed(runtime)):
+            retry_after_s = _soonest(retry_after_s, RESIZE_RETRY_S)
+        if changes is None and actions.is_empty():
+            return SyncOutcome(after_s=retry_after_s)
+        # Shown at once, not only when the runtime's events come back.
+        runtime = await self._look(uid)
+        if pod_spec.is_finished(self._set_status(pod, runtime)):
+            return SyncOutcome(is_terminal=True)
+        if actions.start_init and retry_after_s is None and not any(c.name in actions.start_init for c in runtime.running()):
+            # A short init container is over already.
+            retry_after_s = 0.0
+        return SyncOutcome(after_s=retry_after_s)
 
     def _past_deadline(self, pod: Pod, status: dict[str, Any]) -> float | None:
         deadline = pod["spec"].get("activeDeadlineSeconds")
@@ -328,19 +358,20 @@ class Agent:
             return None
         return float(timestamps.parse_time(status["startTime"]) + int(deadline) - self._clock.wall())
 
-    async def _mount(self, pod: Pod) -> float | None:
-        """Set the volumes up; answers when to try again what failed."""
+    async def _mount(self, pod: Pod) -> tuple[bool, float | None]:
+        """Set the volumes up. Return whether containers can use them all, and when to try again what failed."""
         uid = pod_spec.uid(pod)
-        paths, failures = await self._volumes.set_up(self.shown(pod))
+        volumes = [volume for volume in pod_spec.used_volumes(pod) if "image" not in volume]
+        paths, failures = await self._volumes.set_up({**self.shown(pod), "spec": {**pod["spec"], "volumes": volumes}})
         self._inputs.volume_paths[uid] = paths
         if not failures:
             self._mount_failures.pop(uid, None)
-            return None
+            return True, None
         for failure in failures:
             self._recorder.pod(pod, WARNING, "FailedMount", failure)
         count = self._mount_failures.get(uid, 0)
         self._mount_failures[uid] = count + 1
-        return MOUNT_BACKOFF.delay(count)
+        return all(volume["name"] in paths for volume in volumes), MOUNT_BACKOFF.delay(count)
 
     async def sync_terminating_pod(self, pod: Pod, termination: Termination) -> None:
         """Stop everything the pod runs."""
@@ -348,7 +379,9 @@ class Agent:
         self.prober.stop_liveness(uid)
         runtime = await self._look(uid)
         self._set_status(pod, runtime, termination)
-        await self._runner.kill(self.shown(pod), runtime, termination.grace_s)
+        # A second is the least that a pod gets, so that its preStop hooks at least begin.
+        grace_s = max(1, pod_spec.grace_period_s(pod) if termination.grace_s is None else termination.grace_s)
+        await self._runner.kill(self.shown(pod), runtime, grace_s)
         runtime = await self._look(uid)
         if runtime.running():
             raise RuntimeError(f"detected running containers after a successful KillPod, CRI violation: {[c.name for c in runtime.running()]}")
@@ -360,6 +393,10 @@ class Agent:
         uid = pod_spec.uid(pod)
         if not self.statuses.get(uid):
             self._set_status(pod, await self._look(uid), termination, is_terminal=True)
+        if termination.reason is not None and termination.reason[0] == eviction.EVICTED:
+            # The node needs the room that the containers and their logs take.
+            for container in (await self._look(uid)).containers:
+                await self._runner.remove_container(container)
         await self._volumes.tear_down(uid)
         self._groups.remove(pod)
         self._objects.release(uid)
@@ -371,10 +408,9 @@ class Agent:
         """The stream has ended: the API object may go."""
         uid = pod_spec.uid(pod)
         self.statuses.mark(uid)
-        self._resizes.pop(uid, None)
-        for waiting in [other for other, state in self._resizes.items() if state is not None]:
-            # There may be room now for what was deferred.
-            self.workers.wake(waiting)
+        if not self.workers.is_restarting(uid):
+            self._allocations.release(uid)
+        self._retry_resizes()
         if self._pods.get(uid) is None or self.workers.is_restarting(uid):
             # Else a pod whose file was taken away and put back would begin with the status of one that is over, and end at once.
             self.statuses.forget(uid)
@@ -431,6 +467,10 @@ class Agent:
         pod = {"metadata": {"name": name, "namespace": namespace, "uid": uid}, "spec": {}}
         await self._runner.remove_pod(runtime, container_config.pod_log_directory(pod, self._runner.node.pod_logs_dir))
         self._runtime.pop(uid, None)
+
+
+def _soonest(*delays_s: float | None) -> float | None:
+    return min((delay_s for delay_s in delays_s if delay_s is not None), default=None)
 
 
 def meaningful_change(old: Pod, new: Pod) -> bool:

@@ -31,6 +31,7 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import PodWorkers
 from kubette.kubelet.pods.recorder import EventRecorder
+from kubette.kubelet.probes.measures import ProbeMeasures
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.kubelet.sources import static_pods
@@ -109,6 +110,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
     images = ImageManager(cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name))
+    cgroups = Tree.of_machine()
     node_facts = NodeFacts(
         settings.cluster_domain,
         settings.pod_logs_dir,
@@ -117,15 +119,28 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         await _cgroup_driver(cri, settings),
         settings.cgroup_root,
         settings.cpu_quota_period_s,
+        cgroups.version == 2 and not settings.single_process_oom_kill,
     )
     first_s, longest_s = REDUCED if settings.features["ReduceDefaultCrashLoopBackOffDecay"] else (INITIAL_S, MAX_S)
     longest_s = settings.crash_loop_s_max or longest_s
     backoff = KeyedBackoff(min(first_s, longest_s), longest_s)
     classes = RuntimeClasses(client)
     runner = PodRunner(
-        cri, images, recorder, clock, release, node_facts, backoff, inputs.dns_of, inputs.environment_of, inputs.mounts_of, classes.handler_of
+        cri,
+        images,
+        recorder,
+        clock,
+        release,
+        node_facts,
+        backoff,
+        inputs.dns_of,
+        inputs.environment_of,
+        inputs.mounts_of,
+        classes.handler_of,
+        lambda uid: agent.workers.uninterrupted(uid),
+        lambda pod: agent.sandbox_ready(pod),
     )
-    groups = PodGroups(Tree.of_machine(), node_facts, settings.pod_pids_limit, measures)
+    groups = PodGroups(cgroups, node_facts, settings.pod_pids_limit, measures)
     agent: Agent = Agent(
         cri,
         pods,
@@ -144,12 +159,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
     agent.measures = measures
     agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished)
-    counter = metrics.counter(
-        "prober_probe_total",
-        "Cumulative number of a liveness, readiness or startup probe for a container by result.",
-        ("probe_type", "result", "container", "pod", "namespace", "pod_uid"),
-    )
-    agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.changed, counter)
+    agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.probed, ProbeMeasures(), node.addresses[0])
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
     may_reference = static_pods.may_reference(settings.features)
@@ -170,10 +180,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     collector = GarbageCollector(settings, cri, agent, cluster_clock)
     rotation = LogRotation(settings, cri)
 
-    async def volumes_of(pod: dict[str, Any]) -> dict[str, int]:
-        return {name: usage.used for name, usage in (await volumes.usage(pod)).items()}
-
-    evictions = EvictionManager(settings, cri, agent, pods, node, cluster_clock, volumes_of)
+    evictions = EvictionManager(settings, cri, agent, pods, node, cluster_clock, volumes.usage, recorder, collector.free_all)
 
     if settings.shutdown_periods:
         scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
@@ -203,7 +210,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
             (mirrors.run(), "mirror pods"),
         ):
             scope.start(work, name=name)
-        scope.start(_api_pods(api, node, agent, mirrors), name="pods informer")
+        scope.start(_api_pods(api, node, agent, mirrors, evictions), name="pods informer")
     from kubette.kubelet.serving import server
 
     await server.start(stack, settings, client, cri, agent, pods, node, metrics, pleg)
@@ -211,7 +218,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     await scope.wait()
 
 
-async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods) -> None:
+async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods, evictions: EvictionManager) -> None:
     """Pods of the API come after the node's own object, which admission needs; then what they left behind can be told from orphans."""
     assert node.informer is not None
     await node.informer.wait_synced()
@@ -219,6 +226,7 @@ async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: Mirr
         scope.start(api.run(), name="pods reflector")
         await api.informer.wait_synced()
         mirrors.poke()
+        evictions.poke()
         agent.housekeeping_wake.set()
         await scope.wait()
 

@@ -174,6 +174,7 @@ def test_pods_have_their_time_at_a_shutdown_by_priority(tmp_path: Path) -> None:
 
 def test_hard_thresholds_take_the_place_of_the_defaults_or_are_merged_with_them(tmp_path: Path) -> None:
     assert load(tmp_path, "").eviction_hard == eviction.HARD_DEFAULTS
+    assert [one.signal for one in load(tmp_path, "").evictions if one.evicts] == ["memory.available"]
     assert load(tmp_path, "evictionHard: {memory.available: 200Mi}\n").eviction_hard == {"memory.available": "200Mi"}
     merged = load(tmp_path, "mergeDefaultEvictionSettings: true\nevictionHard: {memory.available: 200Mi}\n")
     assert merged.eviction_hard == {**eviction.HARD_DEFAULTS, "memory.available": "200Mi"}

@@ -182,10 +182,13 @@ def test_a_lost_init_container_is_taken_as_done_where_others_have_begun() -> Non
 def test_containers_share_the_room_for_termination_messages() -> None:
     long = dataclasses.replace(ran("web", EXITED, 1), message="x" * 9000)
     found = status(pod(container("web"), container("other")), runtime(long, ran("other")))
-    assert len(found["containerStatuses"][0]["state"]["terminated"]["message"]) == 6 * 1024
+    assert [entry["name"] for entry in found["containerStatuses"]] == ["other", "web"]
+    assert len(found["containerStatuses"][1]["state"]["terminated"]["message"]) == 6 * 1024
 
 
 def test_a_pod_shows_what_it_has_as_a_whole() -> None:
     a_pod = pod(container("a", resources={"requests": {"cpu": "100m"}}), container("b", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}))
     found = compute_status(a_pod, runtime(ran("a"), ran("b")), Inputs(now=NOW, release=(1, 36)))
-    assert (found["resources"], found["allocatedResources"]) == ({"limits": {"cpu": "2"}, "requests": {"cpu": "1100m"}}, {"cpu": "1100m"})
+    assert (found["resources"], found["allocatedResources"]) == ({"requests": {"cpu": "1100m"}}, {"cpu": "1100m"})
+    pending = compute_status(a_pod, runtime(), Inputs(now=NOW, release=(1, 36)))
+    assert pending["resources"]["limits"] == {"cpu": "2"}

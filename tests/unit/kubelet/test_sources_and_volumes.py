@@ -173,14 +173,17 @@ def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
 
 
 def test_labels_ports_and_taints_are_the_nodes_last_word() -> None:
-    assert admit(pod(nodeSelector={"disk": "ssd"}), []) == ("NodeAffinity", "Predicate NodeAffinity failed")
+    assert admit(pod(nodeSelector={"disk": "ssd"}), []) == (
+        "NodeAffinity",
+        "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
+    )
     assert admit(pod(nodeSelector={"disk": "ssd"}), [], metadata={"labels": {"disk": "ssd"}}) is None
     port = container("web", ports=[{"containerPort": 80, "hostPort": 8080}])
     taken = pod(port)
     taken["metadata"]["uid"] = "x"
-    assert admit(pod(port), [taken]) == ("NodePorts", "Predicate NodePorts failed")
+    assert admit(pod(port), [taken]) == ("NodePorts", "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports")
     taint = {"taints": [{"key": "k", "effect": "NoExecute"}]}
-    assert admit(pod(), [], spec=taint) == ("TaintToleration", "Predicate TaintToleration failed")
+    assert admit(pod(), [], spec=taint) == ("TaintToleration", "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate")
     assert admit(pod(tolerations=[{"operator": "Exists"}]), [], spec=taint) is None
 
 
@@ -196,7 +199,7 @@ def test_a_pod_sets_only_what_is_its_own_or_allowed() -> None:
     assert admit(wants("net.ipv4.tcp_syncookies"), []) is None
     assert admit(wants("net.ipv4.tcp_syncookies", hostNetwork=True), []) == (
         "SysctlForbidden",
-        'forbidden sysctl: "net.ipv4.tcp_syncookies" not allowed with host net enabled',
+        'forbidden sysctl: "net.ipv4.tcp_syncookies" not allowed with host Net enabled',
     )
     assert admit(wants("kernel.msgmax"), []) == ("SysctlForbidden", 'forbidden sysctl: "kernel.msgmax" not allowlisted')
     assert admission.admit(wants("kernel.msgmax"), [], {}, ALLOCATABLE, ["kernel.msg*"]) is None

@@ -86,6 +86,7 @@ class Config:
     cgroup_driver: str = "cgroupfs"
     cgroup_root: str = ""
     cgroups_per_qos: bool = True
+    single_process_oom_kill: bool = False
     pod_pids_limit: int = -1
     runtime_timeout_s: float = 120.0
     max_pods: int = 110
@@ -370,6 +371,7 @@ _PLAIN = {
     "pod_pids_limit": "podPidsLimit",
     "cgroup_root": "cgroupRoot",
     "cgroups_per_qos": "cgroupsPerQOS",
+    "single_process_oom_kill": "singleProcessOOMKill",
     "pod_cidr": "podCIDR",
     "log_files_max": "containerLogMaxFiles",
     "pulls_per_s": "registryPullQPS",
@@ -389,10 +391,12 @@ _NONZERO = {"port": "port", "lease_duration_s": "nodeLeaseDurationSeconds", "max
 def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
     """The thresholds. A table of hard ones takes the place of the defaults, unless they are to be merged."""
     hard = document.get("evictionHard") or {}
-    if not hard or document.get("mergeDefaultEvictionSettings"):
+    is_default = not hard
+    if is_default or document.get("mergeDefaultEvictionSettings"):
         hard = {**eviction.HARD_DEFAULTS, **hard}
     tables = (document.get(name) or {} for name in ("evictionSoft", "evictionSoftGracePeriod", "evictionMinimumReclaim"))
-    return eviction.parse_thresholds(hard, *tables)
+    thresholds = eviction.parse_thresholds(hard, *tables)
+    return tuple(map(eviction.as_default, thresholds)) if is_default else thresholds
 
 
 def _apply_reservations(config: Config, document: Object) -> None:

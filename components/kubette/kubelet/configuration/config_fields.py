@@ -104,7 +104,7 @@ FIELDS: dict[str, Field] = {
     "cgroupsPerQOS": Field(BOOL, "cgroups-per-qos"),
     "cgroupDriver": Field(TEXT, "cgroup-driver"),
     "cpuManagerPolicy": Field(TEXT, "cpu-manager-policy", idle=_NO_NUMA, default="none"),
-    "singleProcessOOMKill": Field(BOOL, since=32, idle=_NO_GROUPS),
+    "singleProcessOOMKill": Field(BOOL, since=32),
     "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options", idle=_NO_NUMA),
     "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period", idle=_NO_NUMA, default="10s"),
     "draManagerReconcilePeriod": Field(DURATION, since=36, idle="there are no devices to allocate", default="60s"),

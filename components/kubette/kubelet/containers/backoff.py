@@ -58,6 +58,11 @@ class KeyedBackoff:
         entry = self._entries.get(key)
         return self.remaining_s(key, entry.updated_at, now) if entry else 0.0
 
+    def follow_clock(self, key: str, now: float) -> None:
+        """Move a failure that lies in the future to the present. That happens when the clock is set back."""
+        if entry := self._entries.get(key):
+            entry.updated_at = min(entry.updated_at, now)
+
     def forget(self, prefix: str) -> None:
         """Drop every key that begins so (the pod's uid)."""
         for key in [k for k in self._entries if k.startswith(prefix)]:
@@ -75,8 +80,10 @@ def restart_delay_s(backoff: KeyedBackoff, key: str, attempts: Sequence[Containe
     ended = next((c for c in attempts if c.state is ContainerState.EXITED), None)
     if ended is None:
         return 0.0
+    backoff.follow_clock(key, now)
     behind_s = min(lead_s, max(0.0, backoff.updated_at(key) - attempts[0].created_at))
-    remaining_s = backoff.remaining_s(key, ended.finished_at + behind_s, now)
+    failed_at = ended.finished_at + behind_s if ended.finished_at <= now else backoff.updated_at(key)
+    remaining_s = backoff.remaining_s(key, failed_at, now)
     if remaining_s <= 0:
         backoff.next(key, now)
     return remaining_s

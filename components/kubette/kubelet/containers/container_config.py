@@ -13,7 +13,7 @@ from kubette.apimachinery import quantity
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import network_files
 from kubette.kubelet.cri.runtime_state import Container
-from kubette.kubelet.decisions import quality_of_service
+from kubette.kubelet.decisions import environment, quality_of_service, sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
@@ -56,6 +56,7 @@ class NodeFacts:
     cgroup_driver: str = ""  # empty: the runtime has no cgroups
     cgroup_root: str = ""
     cpu_quota_period_s: float = 0.1  # 0: limits of processor time are not enforced
+    oom_kills_container: bool = False  # The kernel kills all processes of a container together (cgroup v2).
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +68,7 @@ class BindMount:
     read_only: bool = False
     propagation: str = "None"
     recursive_read_only: bool = False
+    image_volume: str = ""  # The name of an image volume. `host_path` is then the path inside the image.
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,7 @@ class ContainerInputs:
     image_uid: int | None = None
     image_user: str = ""
     target_id: str = ""  # ephemeral containers: whose processes to see
+    volume_images: dict[str, api_pb2.ImageSpec] = field(default_factory=dict)  # by the name of the image volume
 
 
 def pod_log_directory(pod: Pod, root: str) -> str:
@@ -127,7 +130,7 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
     linux = config.linux
     linux.cgroup_parent = cgroup_parent(pod, node.cgroup_driver, node.cgroup_root)
     for sysctl in context.get("sysctls") or []:
-        linux.sysctls[sysctl["name"]] = str(sysctl["value"])
+        linux.sysctls[sysctls.dotted(sysctl["name"])] = str(sysctl["value"])
     security = linux.security_context
     security.namespace_options.CopyFrom(_namespaces(pod))
     security.privileged = any((c.get("securityContext") or {}).get("privileged") for c in pod_spec.all_containers(pod))
@@ -142,7 +145,7 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
 
 def _groups(context: Object) -> list[int]:
     groups = [int(g) for g in context.get("supplementalGroups") or []]
-    return groups + ([int(context["fsGroup"])] if context.get("fsGroup") is not None else [])
+    return groups if context.get("fsGroup") is None else [int(context["fsGroup"]), *groups]
 
 
 def _groups_policy(pod: Pod) -> Any:
@@ -207,7 +210,6 @@ def verify_run_as_non_root(pod: Pod, container: Object, image_uid: int | None, i
 
 def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts) -> api_pb2.ContainerConfig:
     """One attempt of one container."""
-    from kubette.kubelet.decisions import environment
 
     def expand(text: str) -> str:
         return environment.expand(str(text), inputs.environment.get)
@@ -234,6 +236,10 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
     for key, value in inputs.environment.items():
         config.envs.add(key=key, value=value.encode(errors="surrogateescape"))
     for mount in inputs.mounts:
+        if mount.image_volume:
+            image = inputs.volume_images[mount.image_volume]
+            config.mounts.add(container_path=mount.container_path, image=image, image_sub_path=mount.host_path, readonly=True)
+            continue
         config.mounts.add(
             container_path=mount.container_path,
             host_path=mount.host_path,
@@ -286,7 +292,9 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
         {**((pod["spec"].get("resources") or {}).get("limits") or {}), **(resources.get("limits") or {})},
     )
     cpu_limit = quantity.parse(limits.get("cpu", "0")).milli_value
-    cpu_request = quantity.parse(requests.get("cpu", "0")).milli_value or cpu_limit
+    cpu_request = quantity.parse(requests.get("cpu", "0")).milli_value
+    if "cpu" not in requests:
+        cpu_request = cpu_limit
     period_us = int(node.cpu_quota_period_s * 1_000_000)
     return api_pb2.LinuxContainerResources(
         cpu_shares=quality_of_service.cpu_shares(cpu_request),
@@ -294,6 +302,7 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
         cpu_quota=quality_of_service.cpu_quota_us(cpu_limit, period_us) if period_us else 0,
         memory_limit_in_bytes=quantity.parse(limits.get("memory", "0")).value,
         oom_score_adj=quality_of_service.oom_score_adj(pod, container, node.memory_capacity),
+        unified={"memory.oom.group": "1"} if node.oom_kills_container else None,
     )
 
 

@@ -1,7 +1,9 @@
 """What a container needs from the node besides its image: variables, mounts, names (kubelet_pods' GenerateRunContainerOptions)."""
 
+import asyncio
 import os
 import secrets
+import stat
 from pathlib import Path
 from typing import Any
 
@@ -54,8 +56,9 @@ class ContainerInputs:
     async def environment_of(self, pod: Object, container: Object, ips: tuple[str, ...]) -> dict[str, str]:
         """The variables. Raises InvalidEnvironment, StartError."""
         services: dict[str, str] = {}
-        if self._services is not None and not pod_spec.is_static(pod):
-            await self._wait_services()
+        if self._services is not None:
+            if not pod_spec.is_static(pod):  # A static pod may be the API server, so it takes the services that are known.
+                await self._wait_services()
             links = pod["spec"].get("enableServiceLinks", True)
             services = environment.service_variables(self._services.list(), pod_spec.namespace(pod), bool(links))
         uid, namespace = pod_spec.uid(pod), pod_spec.namespace(pod)
@@ -81,8 +84,6 @@ class ContainerInputs:
             raise environment.InvalidEnvironment(f'couldn\'t parse env file "{path}": {error}') from None
 
     async def _wait_services(self) -> None:
-        import asyncio
-
         assert self._services is not None
         try:
             async with asyncio.timeout(SERVICES_TIMEOUT_S):
@@ -104,7 +105,7 @@ class ContainerInputs:
         return {**pod, "status": status}
 
     async def mounts_of(self, pod: Object, container: Object, ips: tuple[str, ...], variables: dict[str, str], attempt: int) -> list[BindMount]:
-        """The mounts. Raises OSError, StartError."""
+        """The mounts. Raises OSError, InvalidEnvironment and StartError."""
         uid = pod_spec.uid(pod)
         paths = self.volume_paths.get(uid, {})
         read_only = {volume["name"] for volume in pod["spec"].get("volumes") or () if persistent.is_read_only(volume)}
@@ -112,18 +113,20 @@ class ContainerInputs:
         if devices := container.get("volumeDevices"):
             text = f'cannot map block volume "{devices[0]["name"]}" into container "{container["name"]}": this runtime has no devices for containers'
             raise StartError("CreateContainerConfigError", text)
+        images = {volume["name"] for volume in pod["spec"].get("volumes") or () if "image" in volume}
         for mount in container.get("volumeMounts") or []:
+            sub_path = environment.sub_path(mount, variables)
+            target = _absolute(mount["mountPath"])
+            if mount["name"] in images:
+                mounts.append(BindMount(sub_path, target, image_volume=mount["name"]))
+                continue
             volume = paths.get(mount["name"])
             if volume is None:
                 raise StartError(
                     "CreateContainerConfigError",
                     f'cannot find volume "{mount["name"]}" to mount into container "{container["name"]}"',
                 )
-            sub_path = mount.get("subPath") or ""
-            if mount.get("subPathExpr"):
-                sub_path = environment.expand(mount["subPathExpr"], variables.get)
             source = sub_path_of(volume, sub_path) if sub_path else volume
-            target = mount["mountPath"] if mount["mountPath"].startswith("/") else f"/{mount['mountPath']}"
             is_read_only = bool(mount.get("readOnly")) or mount["name"] in read_only
             to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
             mounts.append(BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", to_the_ground))
@@ -139,7 +142,7 @@ class ContainerInputs:
                     old.unlink(missing_ok=True)
             log_path.touch(mode=0o666)
             os.chmod(log_path, 0o666)
-            mounts.append(BindMount(str(log_path), path))
+            mounts.append(BindMount(str(log_path), _absolute(path)))
         return mounts
 
     def _write_hosts(self, pod: Object, directory: Path, ips: tuple[str, ...]) -> Path:
@@ -154,6 +157,10 @@ class ContainerInputs:
         path.write_text(network_files.hosts_file(pod, ips, hostname, domain, node_hosts))
         os.chmod(path, 0o644)
         return path
+
+
+def _absolute(path: str) -> str:
+    return path if path.startswith("/") else f"/{path}"
 
 
 def sub_path_of(volume: Path, sub_path: str) -> str:
@@ -171,7 +178,7 @@ def sub_path_of(volume: Path, sub_path: str) -> str:
         )
     marked = f"{root}{beneath.MARK}{target.relative_to(root)}"
     try:
-        with beneath.opened(marked, 0o777 if root.stat().st_mode & 0o002 else 0o750):
+        with beneath.opened(marked, stat.S_IMODE(root.stat().st_mode)):
             return marked
     except OSError as error:
         raise StartError("CreateContainerConfigError", f"failed to prepare subPath for volumeMount: {error}") from error

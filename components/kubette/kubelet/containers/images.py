@@ -85,7 +85,7 @@ class ImageManager:
         remaining_s = self._backoff.remaining_since_update_s(key, self._clock.monotonic() + cluster_time.lead_s())
         if remaining_s > 0:
             text = event_texts.pull_back_off(self._release, wanted, self._errors.get(key, ""))
-            self._recorder.pod(pod, NORMAL, "BackOff", text, name)
+            self._recorder.pod(pod, NORMAL, "BackOff", event_texts.pull_back_off(self._release, wanted, ""), name)
             raise StartError("ImagePullBackOff", text, remaining_s)
         self._recorder.pod(pod, NORMAL, "Pulling", f'Pulling image "{wanted}"', name)
         asked_at = self._clock.monotonic()

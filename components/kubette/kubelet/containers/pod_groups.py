@@ -1,12 +1,14 @@
 """A control group for each pod, in which the runtime makes those of its containers (upstream's pod container manager).
 
-It holds what is said of the pod as a whole: `spec.resources.limits` and `podPidsLimit`. Requests are no weights here: the processors are the host's,
-shared by all machines, and a pod that asks for nothing would stand still whenever the host is busy.
+It holds what is said of the pod as a whole: `podPidsLimit`, and the requests and limits of a pod that has `spec.resources`.
+Other pods have no limits beyond their containers' and the usual weight. The processors are the host's, shared by all machines,
+and a pod that asks for nothing would stand still whenever the host is busy.
 """
 
-from kubette.apimachinery import quantity
+import dataclasses
+
 from kubette.kubelet.containers import container_config
-from kubette.kubelet.decisions import quality_of_service
+from kubette.kubelet.decisions import quality_of_service, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
@@ -25,18 +27,31 @@ class PodGroups:
         return control_groups.path_of(container_config.cgroup_parent(pod, self._node.cgroup_driver, self._node.cgroup_root))
 
     def _limits(self, pod: Pod) -> control_groups.Limits:
-        given = (pod["spec"].get("resources") or {}).get("limits") or {}
         period_us = int(self._node.cpu_quota_period_s * 1_000_000)
-        return control_groups.Limits(
-            cpu_quota_us=quality_of_service.cpu_quota_us(quantity.parse(given.get("cpu", "0")).milli_value, period_us) if period_us else 0,
-            cpu_period_us=period_us or control_groups.CPU_PERIOD_US,
-            memory_bytes=quantity.parse(given.get("memory", "0")).value,
-            tasks=self._pids_max,
+        limits = control_groups.Limits(cpu_period_us=period_us or control_groups.CPU_PERIOD_US, tasks=self._pids_max)
+        if not pod["spec"].get("resources"):
+            return limits
+        given = resize.pod_limits(pod)
+        milli_cpu = given["cpu"].milli_value if "cpu" in given and period_us else 0
+        return dataclasses.replace(
+            limits,
+            cpu_quota_us=quality_of_service.cpu_quota_us(milli_cpu, period_us),
+            memory_bytes=given["memory"].value if "memory" in given else 0,
         )
 
     def ensure(self, pod: Pod) -> None:
-        """Raises OSError."""
-        uid, limits = pod_spec.uid(pod), self._limits(pod)
+        """Make the pod's cgroup, or give it the pod's limits. Raises OSError."""
+        self._write(pod, self._limits(pod))
+
+    def widen(self, before: Pod, after: Pod) -> None:
+        """Let the cgroup hold the pod both before and after a resize. Lower limits follow when its containers have theirs. Raises OSError."""
+        old = self._limits(before)
+        new = self._limits(after)
+        cpu_quota_us = _wider(old.cpu_quota_us, new.cpu_quota_us)
+        self._write(after, dataclasses.replace(new, cpu_quota_us=cpu_quota_us, memory_bytes=_wider(old.memory_bytes, new.memory_bytes)))
+
+    def _write(self, pod: Pod, limits: control_groups.Limits) -> None:
+        uid = pod_spec.uid(pod)
         if self._is_used and self._made.get(uid) != limits:
             with self._measures.managing_groups("update" if uid in self._made else "create"):
                 self._tree.make(self._path(pod), limits)
@@ -47,3 +62,8 @@ class PodGroups:
         if self._is_used:
             with self._measures.managing_groups("destroy"):
                 self._tree.remove(self._path(pod))
+
+
+def _wider(one: int, other: int) -> int:
+    """The higher of two limits, where 0 is no limit."""
+    return max(one, other) if one and other else 0

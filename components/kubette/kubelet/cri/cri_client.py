@@ -183,19 +183,12 @@ class CriClient:
         parents = {c.id: c.pod_sandbox_id for c in containers}
         name = sandboxes[0].metadata.name if sandboxes else ""
         namespace = sandboxes[0].metadata.namespace if sandboxes else ""
-        return PodRuntime(
-            uid,
-            name,
-            namespace,
-            tuple(sorted((_sandbox(s) for s in sandbox_states if s is not None), key=lambda s: (s.created_at, s.attempt), reverse=True)),
-            tuple(
-                sorted(
-                    (_container(c, parents[c.id]) for c in container_states if c is not None),
-                    key=lambda c: (c.created_at, c.restart_count),
-                    reverse=True,
-                )
-            ),
-        )
+        found_sandboxes = [_sandbox(s) for s in sandbox_states if s is not None]
+        found_containers = [_container(c, parents[c.id]) for c in container_states if c is not None]
+        # Attempt numbers decide what is newest, because the node's clock may have been set back in between.
+        found_sandboxes.sort(key=lambda s: (s.attempt, s.created_at), reverse=True)
+        found_containers.sort(key=lambda c: (c.restart_count, c.created_at), reverse=True)
+        return PodRuntime(uid, name, namespace, tuple(found_sandboxes), tuple(found_containers))
 
     async def _or_gone(self, call: Any) -> Any:
         try:
@@ -316,7 +309,7 @@ def termination_message(status: api_pb2.ContainerStatus, annotations: dict[str, 
     text = ""
     if path:
         for mount in status.mounts:
-            if mount.container_path == path:
+            if mount.container_path.lstrip("/") == path.lstrip("/"):
                 try:
                     with open(mount.host_path, "rb") as file:
                         file.seek(max(0, file.seek(0, 2) - TERMINATION_MESSAGE_BYTES_MAX))

@@ -3,33 +3,21 @@
 The scheduler decided on what it knew; the node has the last word, because two schedulers, a stale cache or a changed label may be wrong.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.api import node_selectors, pod_resources
+from kubette.api import node_selectors, pod_resources, qos, taints
 from kubette.apimachinery import quantity
+from kubette.kubelet.decisions import sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
 OS_LABEL = "kubernetes.io/os"
-# Upstream's list: what a pod may set without harm to its neighbours.
-SAFE_SYSCTLS = frozenset(
-    [
-        "kernel.shm_rmid_forced",
-        "net.ipv4.ip_local_port_range",
-        "net.ipv4.tcp_syncookies",
-        "net.ipv4.ping_group_range",
-        "net.ipv4.ip_unprivileged_port_start",
-        "net.ipv4.ip_local_reserved_ports",
-        "net.ipv4.tcp_keepalive_time",
-        "net.ipv4.tcp_fin_timeout",
-        "net.ipv4.tcp_keepalive_intvl",
-        "net.ipv4.tcp_keepalive_probes",
-        "net.ipv4.tcp_rmem",
-        "net.ipv4.tcp_wmem",
-    ]
-)
+SAFE_SYSCTLS = sysctls.SAFE
+_FIRST_RESOURCES = ("pods", "cpu", "memory", "ephemeral-storage")
+_MEMORY_PRESSURE_TAINT = {"key": "node.kubernetes.io/memory-pressure", "effect": "NoSchedule"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +28,20 @@ class Rejection:
     message: str
 
 
+@dataclass(frozen=True, slots=True)
+class Shortage:
+    """A resource of which the node has too little for a pod. CPU is counted in thousandths."""
+
+    resource: str
+    requested: int
+    used: int
+    capacity: int
+
+    @property
+    def missing(self) -> int:
+        return self.requested + self.used - self.capacity
+
+
 def admit(
     pod: Pod, others: Iterable[Pod], node: Mapping[str, Any], allocatable: Mapping[str, str], unsafe_sysctls: Collection[str] = ()
 ) -> Rejection | None:
@@ -47,17 +49,32 @@ def admit(
     active = [p for p in others if pod_spec.uid(p) != pod_spec.uid(pod)]
     if pod_spec.is_static(pod):
         return None
-    if rejection := _operating_system(pod) or _sysctls(pod, unsafe_sysctls) or room(pod, active, allocatable):
+    if refusal := sysctls.refusal(pod, unsafe_sysctls):
+        return Rejection("SysctlForbidden", f"forbidden sysctl: {refusal}")
+    if rejection := _operating_system(pod) or room(pod, active, allocatable):
         return rejection
     labels = (node.get("metadata") or {}).get("labels") or {}
     if not node_affinity_matches(pod, labels, str((node.get("metadata") or {}).get("name", ""))):
-        return Rejection("NodeAffinity", "Predicate NodeAffinity failed")
+        return _failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     if _ports_collide(pod, active):
-        return Rejection("NodePorts", "Predicate NodePorts failed")
+        return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
     for taint in (node.get("spec") or {}).get("taints") or []:
-        if taint.get("effect") == "NoExecute" and not any(_tolerates(t, taint) for t in pod["spec"].get("tolerations") or []):
-            return Rejection("TaintToleration", "Predicate TaintToleration failed")
+        if taint.get("effect") == "NoExecute" and not taints.tolerates(pod, taint):
+            return _failed("TaintToleration", "node(s) had taints that the pod didn't tolerate")
     return None
+
+
+def _failed(predicate: str, why: str) -> Rejection:
+    return Rejection(predicate, f"Predicate {predicate} failed: {why}")
+
+
+def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
+    """A node under pressure admits only critical pods. Memory pressure alone keeps out only BestEffort pods that do not tolerate it."""
+    if not conditions or pod_spec.is_critical(pod):
+        return None
+    if list(conditions) == ["MemoryPressure"] and (qos.qos_class(pod) != qos.BEST_EFFORT or taints.tolerates(pod, _MEMORY_PRESSURE_TAINT)):
+        return None
+    return Rejection("Evicted", f"The node had condition: [{' '.join(conditions)}]. ")
 
 
 def _operating_system(pod: Pod) -> Rejection | None:
@@ -69,54 +86,52 @@ def _operating_system(pod: Pod) -> Rejection | None:
     return None
 
 
-def _sysctls(pod: Pod, unsafe: Collection[str]) -> Rejection | None:
-    """Only settings that stay inside the pod, and those that the node's configuration allows."""
-    for entry in (pod["spec"].get("securityContext") or {}).get("sysctls") or []:
-        name = str(entry["name"]).replace("/", ".")
-        if pod_spec.host_network(pod) and name.startswith("net."):
-            return Rejection("SysctlForbidden", f'forbidden sysctl: "{name}" not allowed with host net enabled')
-        if pod["spec"].get("hostIPC") and name.startswith(("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")):
-            return Rejection("SysctlForbidden", f'forbidden sysctl: "{name}" not allowed with host ipc enabled')
-        if name not in SAFE_SYSCTLS and not any(name == one or (one.endswith("*") and name.startswith(one[:-1])) for one in unsafe):
-            return Rejection("SysctlForbidden", f'forbidden sysctl: "{name}" not allowlisted')
-    return None
+def is_extended(resource: str) -> bool:
+    """Whether the resource is one that somebody else has declared, such as `example.com/dongle`."""
+    return "/" in resource and "kubernetes.io/" not in resource
+
+
+def requests_of(pod: Pod) -> dict[str, int]:
+    """What the pod takes of the node, its own place among the node's pods included. CPU is counted in thousandths."""
+    requests = {name: _number(name, amount) for name, amount in pod_resources.total(pod["spec"], "requests").items()}
+    return {**requests, "pods": 1}
+
+
+def _number(resource: str, amount: quantity.Quantity) -> int:
+    return amount.milli_value if resource == "cpu" else amount.value
+
+
+def shortages(pod: Pod, active: Iterable[Pod], allocatable: Mapping[str, str]) -> list[Shortage]:
+    """What the node lacks for the pod beside the others, in the order in which upstream reports it."""
+    used: Counter[str] = Counter()
+    for other in active:
+        used.update(requests_of(other))
+    wanted = requests_of(pod)
+    available = {"pods": "110", **allocatable}
+    found = []
+    for name in dict.fromkeys([*_FIRST_RESOURCES, *sorted(wanted)]):
+        # An extended resource that the node does not list may belong to the cluster, and is then not the node's to count.
+        if not wanted.get(name) or (is_extended(name) and name not in available):
+            continue
+        shortage = Shortage(name, wanted[name], used[name], _number(name, quantity.parse(available.get(name, "0"))))
+        if shortage.missing > 0:
+            found.append(shortage)
+    return found
 
 
 def room(pod: Pod, active: list[Pod], allocatable: Mapping[str, str]) -> Rejection | None:
     """Whether the node has what the pod asks for beside the others."""
-    room = int(allocatable.get("pods", "110"))
-    if len(active) + 1 > room:
-        return Rejection("OutOfpods", f"Node didn't have enough resource: pods, requested: 1, used: {len(active)}, capacity: {room}")
-    used: dict[str, quantity.Quantity] = {}
-    for other in active:
-        for name, amount in pod_resources.total(other["spec"], "requests").items():
-            used[name] = used[name] + amount if name in used else amount
-    for name, wanted in sorted(pod_resources.total(pod["spec"], "requests").items()):
-        if not wanted:
-            continue
-        has, taken = quantity.parse(allocatable.get(name, "0")), used.get(name, quantity.zero())
-        if has < taken + wanted:
-            numbers = [q.milli_value if name == "cpu" else q.value for q in (wanted, taken, has)]
-            return Rejection(
-                f"OutOf{name}",
-                f"Node didn't have enough resource: {name}, requested: {numbers[0]}, used: {numbers[1]}, capacity: {numbers[2]}",
-            )
-    return None
+    found = shortages(pod, active, allocatable)
+    if not found:
+        return None
+    first = found[0]
+    numbers = f"requested: {first.requested}, used: {first.used}, capacity: {first.capacity}"
+    return Rejection(f"OutOf{first.resource}", f"Node didn't have enough resource: {first.resource}, {numbers}")
 
 
 def node_affinity_matches(pod: Pod, labels: Mapping[str, str], node_name: str) -> bool:
     """nodeSelector and the required node affinity."""
     return node_selectors.required_matches(pod, labels, node_name)
-
-
-def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
-        return False
-    if toleration.get("key") and toleration["key"] != taint.get("key"):
-        return False
-    if (toleration.get("operator") or "Equal") == "Exists":
-        return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
 def _host_ports(pod: Pod) -> set[tuple[str, str, int]]:

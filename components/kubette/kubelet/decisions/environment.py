@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from kubette.apimachinery import quantity
+from kubette.apimachinery import go_values, quantity
 from kubette.kubelet.pods import pod_spec
 
 Object = dict[str, Any]
@@ -29,6 +29,25 @@ def expand(text: str, lookup: Callable[[str], str | None]) -> str:
         return match[0] if value is None else value
 
     return re.sub(r"\$\$|\$\(([^)]*)\)", replace, text)
+
+
+def sub_path(mount: Object, variables: Mapping[str, str]) -> str:
+    """The path inside the volume that a volume mount asks for. Raises InvalidEnvironment."""
+    missing = set()
+
+    def lookup(name: str) -> str:
+        if not variables.get(name):
+            missing.add(name)
+        return variables.get(name, "")
+
+    path = expand(mount["subPathExpr"], lookup) if mount.get("subPathExpr") else str(mount.get("subPath") or "")
+    if missing:
+        raise InvalidEnvironment(f"missing value for {', '.join(sorted(missing))}")
+    if path.startswith("/"):
+        raise InvalidEnvironment(f"error SubPath `{path}` must not be an absolute path")
+    if ".." in path.split("/"):
+        raise InvalidEnvironment(f"unable to provision SubPath `{path}`: must not contain '..'")
+    return path
 
 
 def service_variables(services: list[Object], namespace: str, enable_service_links: bool) -> dict[str, str]:
@@ -179,7 +198,7 @@ def field_value(pod: Object, path: str) -> str:
     if subscript := re.fullmatch(r"metadata\.(annotations|labels)\['(.+)'\]", path):
         return str((metadata.get(subscript[1]) or {}).get(subscript[2], ""))
     if path in ("metadata.annotations", "metadata.labels"):
-        return "\n".join(f"{k}={_go_quote(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items()))
+        return "\n".join(f"{k}={go_values.quoted(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items()))
     simple = {
         "metadata.name": metadata["name"],
         "metadata.namespace": pod_spec.namespace(pod),
@@ -196,12 +215,8 @@ def field_value(pod: Object, path: str) -> str:
     return str(simple[path])
 
 
-def _go_quote(text: str) -> str:
-    return '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\t", "\\t") + '"'
-
-
 def resource_value(pod: Object, container: Object, reference: Object, allocatable: Mapping[str, str]) -> str:
-    """A resource field, rounded up to the divisor; a missing limit is the node's allocatable."""
+    """A resource field, rounded up to the divisor; a missing limit is the pod's, or else the node's allocatable."""
     if name := reference.get("containerName"):
         chosen = pod_spec.find_container(pod, name)
         if chosen is None:
@@ -212,9 +227,10 @@ def resource_value(pod: Object, container: Object, reference: Object, allocatabl
     text = (resources.get(group) or {}).get(resource)
     if text is None and group == "requests":
         text = (resources.get("limits") or {}).get(resource)
-    if text is None:
-        text = allocatable.get(resource, "0") if group == "limits" else "0"
-    value, divisor = quantity.parse(text), quantity.parse(reference.get("divisor") or "1")
+    if group == "limits" and not quantity.parse(text or "0"):
+        of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
+        text = of_pod.get(resource) or allocatable.get(resource)
+    value, divisor = quantity.parse(text or "0"), quantity.parse(reference.get("divisor") or "1")
     if not divisor:
         divisor = quantity.parse("1")
     if resource == "cpu":

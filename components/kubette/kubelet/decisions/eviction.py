@@ -3,6 +3,7 @@
 A condition set by pressure stays for `transition_s` after the signal is good again, so that it does not flap.
 """
 
+import dataclasses
 import re
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -51,9 +52,28 @@ class Threshold:
     limit: str
     grace_s: float | None = None  # None: hard
     reclaim: str = ""  # how much more than the limit an eviction has to bring
+    evicts: bool = True  # False: it only sets the node's condition
+
+    @property
+    def resource(self) -> str:
+        """The resource that an eviction for this threshold frees."""
+        return "inodes" if self.signal.endswith(".inodesFree") else RESOURCE_OF[CONDITION_OF[self.signal]]
 
     def value(self, capacity: int) -> int:
         return threshold_value(self.limit, capacity)
+
+
+@dataclass(frozen=True, slots=True)
+class Use:
+    """How much a pod uses of one resource, in all and by container. Its volumes count only in the total."""
+
+    total: int
+    containers: Mapping[str, int] = field(default_factory=dict)
+
+
+def as_default(threshold: Threshold) -> Threshold:
+    """A threshold that the user has not set. A machine's disk is the host's, and the host's full disk must not cost anybody's pods."""
+    return dataclasses.replace(threshold, evicts=threshold.grace_s is not None or CONDITION_OF[threshold.signal] != "DiskPressure")
 
 
 def parse_pairs(text: str) -> dict[str, str]:
@@ -143,27 +163,64 @@ class PressureState:
         seen = self.last_seen.get(condition)
         return seen is not None and now - seen < self.transition_s
 
+    def conditions(self, now: float) -> list[str]:
+        return [condition for condition in RESOURCE_OF if self.has(condition, now)]
 
-def rank_for_memory(pods: list[Pod], usage: Mapping[str, int]) -> list[Pod]:
-    """Whom to evict first: those above their request, then by priority, then by how much they are above it. Critical pods never."""
 
-    def order(pod: Pod) -> tuple[bool, int, int]:
-        requests = pod_resources.total(pod["spec"], "requests")
-        above = usage.get(pod_spec.uid(pod), 0) - (requests["memory"].value if "memory" in requests else 0)
-        return above <= 0, int(pod["spec"].get("priority") or 0), -above
+def rank(pods: Iterable[Pod], resource: str, usage: Mapping[str, int]) -> list[Pod]:
+    """The order of eviction: pods without statistics, then those above their request, then by priority, then by how far above they are.
+
+    `usage` is by uid. Critical pods are left out. Nobody can request inodes or process ids.
+    """
+
+    def order(pod: Pod) -> tuple[bool, bool, int, int]:
+        uid = pod_spec.uid(pod)
+        request = pod_resources.total(pod["spec"], "requests").get(resource, quantity.zero())
+        above = usage.get(uid, 0) - request.value
+        return uid in usage, above <= 0 and resource != "pids", pod_spec.priority(pod), -above
 
     return sorted((p for p in pods if not pod_spec.is_critical(p)), key=order)
 
 
-def message(threshold: Threshold, available: int, pod: Pod, usage: Mapping[str, int]) -> str:
+def rank_for_memory(pods: list[Pod], usage: Mapping[str, int]) -> list[Pod]:
+    return rank(pods, "memory", usage)
+
+
+def message(threshold: Threshold, available: int, pod: Pod, usage: Mapping[str, int], capacity: int = 0) -> str:
     """The message of the evicted pod's status; `usage` by container is what it had of the resource."""
-    resource = RESOURCE_OF[CONDITION_OF[threshold.signal]]
-    text = f"The node was low on resource: {resource}. Threshold quantity: {threshold.limit}, available: {_binary(available)}. "
-    for container in pod_spec.containers(pod):
-        used, request = usage.get(container["name"], 0), ((container.get("resources") or {}).get("requests") or {}).get(resource, "0")
-        if used > quantity.parse(request).value:
-            text += f"Container {container['name']} was using {_binary(used)}, request is {request}, has larger consumption of {resource}. "
+    resource = threshold.resource
+    limit = quantity.of(threshold.value(capacity)) if threshold.limit.endswith("%") else quantity.parse(threshold.limit)
+    left = quantity.of(available) if resource in ("inodes", "pids") else _binary(available)
+    text = f"The node was low on resource: {resource}. Threshold quantity: {limit}, available: {left}. "
+    if resource == "memory" and (request := _request(pod["spec"], resource)) != "0":
+        used = _binary(sum(usage.values()))
+        text += f"Pod {pod_spec.name(pod)} was using {used}, request is {request}, has larger consumption of {resource}. "
+    for container in _offenders(pod, resource, usage):
+        used = _binary(usage[container["name"]])
+        request = _request(container, resource)
+        text += f"Container {container['name']} was using {used}, request is {request}, has larger consumption of {resource}. "
     return text
+
+
+def annotations(pod: Pod, resource: str, usage: Mapping[str, int]) -> dict[str, str]:
+    """The annotations of the Evicted event."""
+    names = [container["name"] for container in _offenders(pod, resource, usage)]
+    return {
+        "offending_containers": ",".join(names),
+        "offending_containers_usage": ",".join(_binary(usage[name]) for name in names),
+        "starved_resource": resource,
+    }
+
+
+def _offenders(pod: Pod, resource: str, usage: Mapping[str, int]) -> list[pod_spec.Container]:
+    if resource not in ("memory", "ephemeral-storage"):
+        return []
+    containers = [*pod_spec.containers(pod), *pod_spec.init_containers(pod)]
+    return [c for c in containers if usage.get(c["name"], 0) > quantity.parse(_request(c, resource)).value]
+
+
+def _request(owner: pod_spec.Container, resource: str) -> str:
+    return str(((owner.get("resources") or {}).get("requests") or {}).get(resource, "0"))
 
 
 def _binary(amount: int) -> str:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from kubette.api import pod_resources
 from kubette.apimachinery import quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
@@ -20,8 +21,8 @@ def exceeded(pod: Pod, volumes: Mapping[str, int], containers: Mapping[str, int]
         limit = _size_limit(volume)
         if limit and volumes.get(volume["name"], 0) > quantity.parse(limit).value:
             return "emptydirfs.limit", f'Usage of EmptyDir volume "{volume["name"]}" exceeds the limit "{limit}". '
-    total = sum(quantity.parse(_limit(c) or "0").value for c in pod_spec.containers(pod))
-    on_disk = sum(volumes.get(v["name"], 0) for v in pod["spec"].get("volumes") or [] if (v.get("emptyDir") or {}).get("medium") != "Memory")
+    total = pod_resources.total(pod["spec"], "limits").get(STORAGE, quantity.zero()).value
+    on_disk = sum(volumes.get(v["name"], 0) for v in pod["spec"].get("volumes") or [] if pod_spec.is_on_node_disk(v))
     if total and sum(containers.values()) + on_disk > total:
         return (
             "ephemeralpodfs.limit",

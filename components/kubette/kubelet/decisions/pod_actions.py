@@ -14,6 +14,8 @@ from kubette.kubelet.decisions.resize import Change
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
+_UNKNOWN = 'in "unknown" state, try killing it before restart'
+
 
 @dataclass(frozen=True, slots=True)
 class Kill:
@@ -38,13 +40,23 @@ class PodActions:
     start_init: list[str] = field(default_factory=list)
     start: list[str] = field(default_factory=list)
 
+    def is_empty(self) -> bool:
+        return self == PodActions(sandbox_id=self.sandbox_id, attempt=self.attempt)
+
+    def killed(self, runtime: PodRuntime) -> set[str]:
+        """The names of the running containers that these actions stop."""
+        if self.kill_pod or self.restart_all:
+            return {container.name for container in runtime.running()}
+        return {kill.container.name for kill in self.kill}
+
     def resize(self, runtime: PodRuntime, changes: Iterable[Change]) -> None:
         """Containers whose new resources need a new beginning get one."""
-        for change in changes:
+        dying = {kill.container.name for kill in self.kill}
+        for change in () if self.kill_pod or self.restart_all else changes:
             latest = runtime.latest(change.container)
-            if change.restarts and latest is not None and latest.state is ContainerState.RUNNING and change.container not in self.start:
+            if change.restarts and latest is not None and latest.state is ContainerState.RUNNING and change.container not in dying:
                 self.kill.append(Kill(latest, f"Container {change.container} resize requires restart"))
-                self.start.append(change.container)
+                (self.start_init if change.is_init else self.start).append(change.container)
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +127,14 @@ def restarting_all(pod: Pod, runtime: PodRuntime) -> str:
     return ""
 
 
+def stopped_before(pod: Pod, name: str) -> set[str]:
+    """The containers that are stopped before this one: for a sidecar the regular containers and the later sidecars, else none."""
+    sidecars = [c["name"] for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)]
+    if name not in sidecars:
+        return set()
+    return {c["name"] for c in pod_spec.containers(pod)} | set(sidecars[sidecars.index(name) + 1 :])
+
+
 def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> None:
     if actions.attempt != 0 and runtime.containers and not any(_may_restart(pod, c) for c in pod_spec.containers(pod)):
         # The pod ran once and may not run again: a lost sandbox is its end.
@@ -140,18 +160,22 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
     in_sandbox = {c.id for c in runtime.containers if not actions.sandbox_id or c.sandbox_id in ("", actions.sandbox_id)}
     regular = {c["name"] for c in pod_spec.containers(pod)}
     initialized = any(c.name in regular and c.id in in_sandbox for c in runtime.containers)
-    for container in pod_spec.init_containers(pod):
+    begun = {c.name for c in runtime.containers if c.id in in_sandbox}
+    init = pod_spec.init_containers(pod)
+    for index, container in enumerate(init):
         name = container["name"]
         latest = next((c for c in runtime.attempts(name) if c.id in in_sandbox), None)
         if pod_spec.is_sidecar(container):
-            if not _plan_sidecar(container, latest, probes, actions) and not initialized:
+            # A sidecar holds back what follows it only the first time. Later it restarts beside them.
+            is_passed = initialized or any(later["name"] in begun for later in init[index + 1 :])
+            if not _plan_sidecar(container, latest, probes, actions) and not is_passed:
                 return False
             continue
         if initialized:
             continue
         if latest is None or latest.state in (ContainerState.CREATED, ContainerState.UNKNOWN):
             if latest is not None and latest.state is ContainerState.UNKNOWN:
-                actions.kill.append(Kill(latest, f"Init container is in {latest.state!r} state, try killing it before restart"))
+                actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
             actions.start_init.append(name)
             return False
         if latest.state is ContainerState.RUNNING:
@@ -161,6 +185,7 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
                 actions.start_init.append(name)
             else:
                 actions.kill_pod = True
+                actions.start_init.clear()
             return False
     return True
 
@@ -170,11 +195,11 @@ def _plan_sidecar(container: pod_spec.Container, latest: Container | None, probe
     name = container["name"]
     if latest is None or latest.state is not ContainerState.RUNNING:
         if latest is not None and latest.state is ContainerState.UNKNOWN:
-            actions.kill.append(Kill(latest, f"Init container {name} is in unknown state, try killing it before restart"))
+            actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
         actions.start_init.append(name)
         return False
     if kill := _reason_to_kill("Init container", container, latest, probes):
-        actions.kill.append(Kill(latest, f"{kill[0]}, will be restarted", kill[1]))
+        actions.kill.append(Kill(latest, *kill))
         actions.start_init.append(name)
         return False
     return not container.get("startupProbe") or probes.startup.get(latest.id) is Result.SUCCESS
@@ -205,7 +230,7 @@ def _plan_containers(pod: Pod, runtime: PodRuntime, probes: ProbeResults, action
             if should_be_restarted(pod, container, runtime):
                 actions.start.append(name)
                 if latest is not None and latest.state is ContainerState.UNKNOWN:
-                    actions.kill.append(Kill(latest, f"Container is in {latest.state.value!r} state, try killing it before restart"))
+                    actions.kill.append(Kill(latest, f"Container is {_UNKNOWN}"))
             continue
         why = _reason_to_kill("Container", container, latest, probes)
         if why is None:

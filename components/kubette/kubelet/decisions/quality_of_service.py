@@ -12,7 +12,7 @@ QUOTA_US_MIN = 1000
 
 def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity: int) -> int:
     """How early the kernel kills the container when memory runs out."""
-    if pod_spec.is_critical(pod):
+    if pod_spec.is_critical(pod) and pod["spec"].get("priorityClassName") == "system-node-critical":
         return -997
     cls = qos_class(pod)
     if cls == GUARANTEED:
@@ -20,6 +20,9 @@ def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity:
     if cls == BEST_EFFORT:
         return 1000
     request = _memory(container)
+    if container in pod_spec.init_containers(pod) and pod_spec.is_sidecar(container):
+        # A sidecar is not killed before the containers that need it.
+        request = max(request, min(map(_memory, pod_spec.containers(pod))))
     if pod["spec"].get("resources"):
         # What the pod has beyond its containers' requests is shared by them.
         containers = [

@@ -1,15 +1,16 @@
 """Pure: resizing a pod in place (KEP-1287; the kubelet's allocation manager).
 
-What a pod may use is what the node has *allocated* to it. That follows the spec only if the node has the room: what can never fit is Infeasible, what does
-not fit now is Deferred and looked at again when other pods end. The allocation is not stored here: the status in the API server tells it, container by
-container, so that a kubelet that starts anew knows it as well.
+A pod's resources exist three times: as its spec *desires* them, as the node has *allocated* them, and as they are *actuated* in its cgroups.
+The allocation follows the spec only if the node has the room. What can never fit is Infeasible, and what does not fit now is Deferred.
+Each of the three is represented as a pod here. `pods/allocations.py` keeps them, and after a restart of the kubelet reads them from the pod's status.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+import json
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.api import pod_resources
+from kubette.api import pod_resources, qos
 from kubette.apimachinery import quantity
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
@@ -27,6 +28,15 @@ class Change:
 
     container: str
     restarts: bool
+    is_init: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """A resize that is allocated but not yet actuated: the pod's generation that asked for it, and why the last attempt failed."""
+
+    generation: int
+    error: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,25 +50,77 @@ class Resize:
 
 def allocated(pod: Pod) -> Pod:
     """The pod with the resources that its status shows as allocated."""
-    shown = {s["name"]: s for group in ("containerStatuses", "initContainerStatuses") for s in (pod.get("status") or {}).get(group) or []}
+    return _from_status(pod, is_allocation=True)
+
+
+def actuated(pod: Pod) -> Pod:
+    """The pod with the resources that its status shows as actuated."""
+    return _from_status(pod, is_allocation=False)
+
+
+def _from_status(pod: Pod, *, is_allocation: bool) -> Pod:
+    status = pod.get("status") or {}
     spec = dict(pod["spec"])
-    for group in ("containers", "initContainers"):
+    for group, status_group in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
+        # A container that has not run yet gets what it asks for.
+        shown = {entry["name"]: entry for entry in status.get(status_group) or () if entry.get("containerID")}
         if spec.get(group):
-            spec[group] = [_with_allocated(container, shown.get(container["name"])) for container in spec[group]]
+            spec[group] = [_as_shown(container, shown.get(container["name"], {}), is_allocation) for container in spec[group]]
+    if spec.get("resources"):
+        spec = _as_shown(spec, _pod_level(pod), is_allocation)
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
 
 
-def _with_allocated(container: Object, status: Object | None) -> Object:
-    if status is None or not status.get("containerID") or "resources" not in status:
-        return container  # it has not run yet: it gets what it asks for
-    known = {"requests": status.get("allocatedResources") or {}, "limits": status["resources"].get("limits") or {}}
-    wanted, resources = container.get("resources") or {}, {}
+def _pod_level(pod: Pod) -> Object:
+    """The part of the pod's totals in its status that stands for `spec.resources`: only what that names, and without the overhead."""
+    status = pod.get("status") or {}
+    if not status.get("resources"):
+        return {}
+    overhead = pod_resources.amounts(pod["spec"].get("overhead"))
+
+    def own(side: str, totals: Object | None) -> Object:
+        wanted = pod["spec"]["resources"].get(side) or {}
+        known = pod_resources.amounts(totals)
+        return {name: str(known[name] - overhead.get(name, quantity.zero())) for name in wanted if name in known}
+
+    resources = {side: own(side, status["resources"].get(side)) for side in ("requests", "limits")}
+    return {"resources": resources, "allocatedResources": own("requests", status.get("allocatedResources"))}
+
+
+def _as_shown(owner: Object, status: Object, is_allocation: bool) -> Object:
+    """A container, or a pod's spec, with the CPU and memory that its status shows."""
+    if "resources" not in status:
+        return owner
+    requests = status.get("allocatedResources") if is_allocation else status["resources"].get("requests")
+    known = {"requests": requests or {}, "limits": status["resources"].get("limits") or {}}
+    wanted = owner.get("resources") or {}
+    resources = {name: value for name, value in wanted.items() if name not in known}
     for side, amounts in known.items():
         kept = {name: value for name, value in (wanted.get(side) or {}).items() if name not in RESIZABLE}
         if merged := {**kept, **{name: value for name, value in amounts.items() if name in RESIZABLE}}:
             resources[side] = merged
-    others = {name: value for name, value in wanted.items() if name not in known}
-    return container if _same(resources, wanted) else {**container, "resources": {**others, **resources}}
+    return owner if _same(resources, wanted) else {**owner, "resources": resources}
+
+
+def with_resources(pod: Pod, source: Pod, containers: Collection[str] | None = None) -> Pod:
+    """`pod` with the resources of `source`, which is another version of it. If `containers` are named, only theirs are taken."""
+    spec = _with_resources(pod["spec"], source["spec"]) if containers is None else dict(pod["spec"])
+    for group in ("containers", "initContainers"):
+        if spec.get(group):
+            pairs = zip(spec[group], source["spec"][group], strict=True)
+            spec[group] = [_with_resources(own, other) if containers is None or own["name"] in containers else own for own, other in pairs]
+    return pod if spec == pod["spec"] else {**pod, "spec": spec}
+
+
+def _with_resources(owner: Object, source: Object) -> Object:
+    if _same(owner.get("resources") or {}, source.get("resources") or {}):
+        return dict(owner)
+    return {**owner, "resources": source.get("resources") or {}}
+
+
+def differs(one: Pod, other: Pod) -> bool:
+    """Whether two versions of a pod have different resources."""
+    return with_resources(one, other) is not one
 
 
 def _same(one: Object, other: Object) -> bool:
@@ -69,9 +131,12 @@ def _amounts(resources: Object, side: str) -> dict[str, quantity.Quantity]:
     return {name: quantity.parse(value) for name, value in (resources.get(side) or {}).items() if name in RESIZABLE}
 
 
-def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str, str]) -> Resize:
-    """Whether the pod gets what its spec asks for now. `active` answers the node's pods with what is allocated to them; it is asked only when needed."""
-    before = allocated(pod)
+def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str, str], held: Pod | None = None) -> Resize:
+    """Whether the pod gets what its spec asks for now.
+
+    `held` has the resources that are allocated so far; by default its status says. `active` returns the node's pods with their allocations.
+    """
+    before = allocated(pod) if held is None else with_resources(pod, held)
     if before is pod or pod_spec.is_deleted(pod):
         return Resize(before)
     if pod_spec.is_static(pod):
@@ -85,16 +150,87 @@ def plan(pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str
             )
     if rejection := admission.room(pod, [p for p in active() if pod_spec.uid(p) != pod_spec.uid(pod)], allocatable):
         return Resize(before, pending=("Deferred", rejection.message))
-    changes = []
-    for old, new in zip(_resizable(before), _resizable(pod), strict=True):
-        if changed := _changed(old.get("resources") or {}, new.get("resources") or {}):
-            policies = {p["resourceName"]: p["restartPolicy"] for p in new.get("resizePolicy") or []}
-            changes.append(Change(str(new["name"]), any(policies.get(name) == "RestartContainer" for name in changed)))
-    return Resize(pod, changes)
+    return Resize(pod, changes(before, pod))
 
 
-def _resizable(pod: Pod) -> list[Object]:
-    return [*pod_spec.containers(pod), *(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c))]
+def urgency(pod: Pod, held: Pod) -> tuple[bool, int, bool]:
+    """The order in which waiting resizes are tried: those that need no more room, then by priority, then Guaranteed pods."""
+    before = admission.requests_of(held)
+    after = admission.requests_of(pod)
+    grows = any(after.get(name, 0) > before.get(name, 0) for name in RESIZABLE)
+    return grows, -pod_spec.priority(pod), qos.qos_class(pod) != qos.GUARANTEED
+
+
+def changes(before: Pod, after: Pod) -> list[Change]:
+    """The containers whose resources differ. Those whose memory limit falls come first, so that their sum never overshoots."""
+    found = []
+    for container in [*pod_spec.init_containers(after), *pod_spec.containers(after)]:
+        name = container["name"]
+        if changed := _changed(effective(before, name), effective(after, name)):
+            policies = {p["resourceName"]: p["restartPolicy"] for p in container.get("resizePolicy") or []}
+            restarts = any(policies.get(resource) == "RestartContainer" for resource in changed)
+            found.append(Change(name, restarts, container in pod_spec.init_containers(after)))
+    return sorted(found, key=lambda change: not _lowered_memory(before, after, change.container))
+
+
+def effective(pod: Pod, name: str) -> Object:
+    """A container's resources, with the pod's limits where it has none of its own."""
+    own = (pod_spec.find_container(pod, name) or {}).get("resources") or {}
+    of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
+    return {**own, "limits": {**of_pod, **(own.get("limits") or {})}}
+
+
+def pod_limits(pod: Pod) -> pod_resources.Amounts:
+    """The CPU and memory limits of the pod as a whole: its own, or the sum of its containers' if every container has one."""
+    names = [container["name"] for container in (*pod_spec.init_containers(pod), *pod_spec.containers(pod))]
+    declared = set(RESIZABLE)
+    for name in names:
+        declared &= effective(pod, name)["limits"].keys()
+    return {resource: amount for resource, amount in pod_resources.total(pod["spec"], "limits").items() if resource in declared}
+
+
+def _memory_limit(pod: Pod, container: str | None) -> int:
+    """Of a container, or with None of the pod. 0 is no limit."""
+    limits = pod_limits(pod) if container is None else _amounts(effective(pod, container), "limits")
+    return limits["memory"].value if "memory" in limits else 0
+
+
+def _lowered_memory(before: Pod, after: Pod, container: str | None) -> int:
+    """The new memory limit if it is lower than the old one or there was none, else 0."""
+    old = _memory_limit(before, container)
+    new = _memory_limit(after, container)
+    return new if not old or new < old else 0
+
+
+def lowers_memory(before: Pod, after: Pod) -> bool:
+    names = [None, *(container["name"] for container in pod_spec.all_containers(after))]
+    return any(_lowered_memory(before, after, name) for name in names)
+
+
+def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
+    """Why the new memory limits would kill something at once, or nothing. `usage` is in bytes, of the containers that keep running."""
+    problems = []
+    total = sum(usage.values())
+    if 0 < (limit := _lowered_memory(before, after, None)) <= total:
+        problems.append(f"attempting to set pod memory limit ({limit}) below current usage ({total})")
+    for name, used in usage.items():
+        if 0 < (limit := _lowered_memory(before, after, name)) <= used:
+            problems.append(f'attempting to set container "{name}" memory limit ({limit}) below current usage ({used})')
+    if not problems:
+        return ""
+    return "cannot decrease memory limits: " + (problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]")
+
+
+def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
+    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`."""
+    summary: Object = {}
+    for group in ("initContainers", "containers"):
+        if containers := pod["spec"].get(group):
+            summary[group] = [{"name": c["name"], "resources": c.get("resources") or {}} for c in containers]
+    summary["generation"] = generation
+    if error:
+        summary["error"] = error
+    return f"Pod resize {what}: {json.dumps(summary, separators=(',', ':'))}"
 
 
 def _changed(old: Object, new: Object) -> set[str]:

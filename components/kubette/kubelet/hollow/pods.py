@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.controller import Controller, Result
@@ -21,7 +21,7 @@ from kubette.kubelet.hollow.nodes import RETRIES, HollowNode, Nodes
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import WARNING
-from kubette.kubelet.status import status_patch
+from kubette.kubelet.status import pod_status, status_patch
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx.clock import Clock
 
@@ -116,8 +116,8 @@ class Pods:
         shown = self._nodes.informer.get(name) or {"status": {}}
         if not entry.is_admitted and (rejection := admission.admit(pod, active, shown, shown["status"].get("allocatable", {}))):
             node.recorder.pod(pod, WARNING, rejection.reason, rejection.message)
-            words = {"reason": rejection.reason, "message": f"Pod was rejected: {rejection.message}"}
-            return {**pod["status"], "phase": "Failed", "startTime": timestamps.format_time(now), **words}
+            inputs = Inputs(now, node.facts.release, self._common.features["PodObservedGenerationTracking"])
+            return pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
         entry.is_admitted = True
         taken, network = {self._entries[meta.key(one)].book.ip for one in active}, ipaddress.ip_network(node.pod_cidr, strict=False)
         free = (ip for number in range(2, network.num_addresses - 1) if (ip := str(network[number])) not in taken)

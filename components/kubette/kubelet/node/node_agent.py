@@ -49,6 +49,7 @@ class NodeAgent:
         self.runtime_version = ""
         self._runtime_failure = ""
         self._pod_cidr = ""
+        self._extended: dict[str, str] = {}
         self._images: tuple[Object, ...] = ()
         self._reporter = NodeReporter(config, client, recorder, clock) if client else None
         self._registered = asyncio.Event()
@@ -90,6 +91,10 @@ class NodeAgent:
                 continue
 
     def _observed(self, node: Object) -> None:
+        extended = node_status.extended_resources(node.get("status") or {})
+        if extended != self._extended:
+            self._extended = extended
+            self._state.changed.set()
         cidr = (node.get("spec") or {}).get("podCIDR") or ""
         if cidr and cidr != self._pod_cidr:
             self._pod_cidr = cidr

@@ -29,6 +29,7 @@ class NodeState:
         self.informer = Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
         self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # by node_agent
         self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
+        self.evicting = eviction.PressureState(config.pressure_transition_s)  # likewise, of the thresholds that evict
         self.shutting_down = False  # by node_shutdown
         self.changed = asyncio.Event()
 
@@ -42,7 +43,9 @@ class NodeState:
         return (self.registered() or {}).get("metadata", {}).get("labels") or own
 
     def allocatable(self) -> Mapping[str, str]:
-        return node_status.allocatable(self.machine, self.pods_max, self.reserved, self._config.eviction_hard)
+        """The machine's resources for pods, and the extended resources that somebody has added to the node's status."""
+        own = node_status.allocatable(self.machine, self.pods_max, self.reserved, self._config.eviction_hard)
+        return {**node_status.extended_resources((self.registered() or {}).get("status") or {}), **own}
 
     def network_error(self) -> str:
         """Why pods cannot have a network, empty if they can."""

@@ -9,11 +9,13 @@ from typing import Any
 
 from kubette.apimachinery import quantity, timestamps
 from kubette.kubelet.cri.runtime_state import Abilities
-from kubette.kubelet.decisions import eviction
+from kubette.kubelet.decisions import admission, eviction
 
 Object = dict[str, Any]
 
 IMAGE_NAMES_MAX = 5
+# Upstream's scheduler and API server give a pod that uses one of these only to a node that declares it.
+DECLARED_FEATURES = ("InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers", "RestartAllContainersOnContainerExits")
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +90,11 @@ def allocatable(machine: Machine, max_pods: int, reserved: Iterable[Mapping[str,
     }
 
 
+def extended_resources(status: Object) -> dict[str, str]:
+    """The resources that others have patched into the node's capacity. All of each is allocatable."""
+    return {name: amount for name, amount in (status.get("capacity") or {}).items() if admission.is_extended(name)}
+
+
 def default_labels(hostname: str, architecture: str) -> dict[str, str]:
     return {
         "beta.kubernetes.io/arch": architecture,
@@ -135,12 +142,14 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
         {"name": name, "features": {"recursiveReadOnlyMounts": read_only, "userNamespaces": users}}
         for name, read_only, users in facts.abilities.handlers
     ]
+    extended = {**extended_resources(old), **facts.declared}
     return {
+        **({"declaredFeatures": list(DECLARED_FEATURES)} if facts.release >= (1, 36) else {}),
         **({"runtimeHandlers": handlers} if handlers and facts.release >= (1, 31) else {}),
         **({"features": {"supplementalGroupsPolicy": facts.abilities.strict_groups}} if handlers and facts.release >= (1, 33) else {}),
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
-        "capacity": {**capacity(machine, facts.max_pods), **facts.declared},
-        "allocatable": {**allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard), **facts.declared},
+        "capacity": {**capacity(machine, facts.max_pods), **extended},
+        "allocatable": {**allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard), **extended},
         "conditions": conditions(facts, old.get("conditions") or [], now),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
@@ -219,7 +228,14 @@ def without_heartbeats(status: Object) -> Object:
 def status_patch(old: Object, new: Object) -> Object:
     """The strategic merge patch of `status`: own fields whole, conditions by type."""
     patch: Object = {"conditions": new["conditions"]}
-    for name in ("capacity", "allocatable", "daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features"):
+    for name in ("capacity", "allocatable"):
+        # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed since.
+        shown = old.get(name) or {}
+        changes = {resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount}
+        changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
+        if changes:
+            patch[name] = changes
+    for name in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features", "declaredFeatures"):
         if name in new and old.get(name) != new[name]:
             patch[name] = new[name]
     if old.get("addresses") != new["addresses"]:

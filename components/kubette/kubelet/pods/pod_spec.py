@@ -80,6 +80,24 @@ def find_container(pod: Pod, container_name: str) -> Container | None:
     return next((c for c in all_containers(pod) if c["name"] == container_name), None)
 
 
+def used_volumes(pod: Pod) -> list[dict[str, Any]]:
+    """The volumes that a container mounts. The kubelet sets up no others."""
+    names: set[str] = set()
+    for container in all_containers(pod):
+        for field in ("volumeMounts", "volumeDevices"):
+            names.update(use["name"] for use in container.get(field) or ())
+    return [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in names]
+
+
+def is_on_node_disk(volume: dict[str, Any]) -> bool:
+    """Whether the volume counts as the pod's local ephemeral storage."""
+    return "configMap" in volume or ("emptyDir" in volume and not (volume["emptyDir"] or {}).get("medium"))
+
+
+def priority(pod: Pod) -> int:
+    return int(pod["spec"].get("priority") or 0)
+
+
 def is_sidecar(container: Container) -> bool:
     """A restartable init container (KEP-753)."""
     return container.get("restartPolicy") == "Always"
@@ -127,8 +145,8 @@ def field_path(pod: Pod, container_name: str) -> str:
 
 
 def is_critical(pod: Pod) -> bool:
-    """Never rejected for lack of room (upstream's IsCriticalPod)."""
-    return is_static(pod) or is_mirror(pod) or int(pod["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
+    """Whether the pod is never evicted and may preempt others (upstream's IsCriticalPod)."""
+    return is_static(pod) or is_mirror(pod) or priority(pod) >= SYSTEM_CRITICAL_PRIORITY
 
 
 def container_wants_restart(pod: Pod, container: Container, exit_code: int) -> bool:

@@ -8,7 +8,8 @@ sources, so that a pod once ended does not begin again; only a static pod that w
 """
 
 import asyncio
-from collections.abc import Callable, Collection
+import contextlib
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
@@ -41,6 +42,7 @@ class Termination:
     reason: tuple[str, str] | None = None  # of the status: Evicted, DeadlineExceeded, …
     is_disruption: bool = False  # the pod is not to blame: the node needed the room, or shuts down
     removed: bool = False  # its object is gone from the sources: nobody is left to tell
+    disruption_message: str = ""  # for the DisruptionTarget condition, where it differs from the status message
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +72,8 @@ class _Worker:
     step: "asyncio.Task[object] | None" = None
     restart_with: Pod | None = None
     started: bool = False
+    grace_s: int = 0  # The grace period in force, once the pod terminates.
+    is_protected: bool = False  # See `PodWorkers.uninterrupted`.
 
 
 class PodWorkers:
@@ -115,6 +119,7 @@ class PodWorkers:
         worker = self._workers.get(pod_spec.uid(pod))
         if worker is None:
             return
+        worker.pod = pod
         worker.restart_with = None
         self.terminate(pod_spec.uid(pod), Termination(removed=True))
         if worker.phase is Phase.FINISHED:
@@ -131,19 +136,37 @@ class PodWorkers:
         if worker is None:
             return
         known = worker.termination
+        grace_s = _grace(worker.pod, termination)
         if known is None:
             worker.termination = termination
-            if worker.phase is Phase.SYNC and worker.step is not None:
+            worker.grace_s = grace_s
+            if termination.grace_s is not None:
+                termination.grace_s = grace_s
+            if worker.phase is Phase.SYNC and worker.step is not None and not worker.is_protected:
                 worker.step.cancel()
         else:
-            before = known.grace_s if known.grace_s is not None else _grace(worker.pod, known)
             known.removed = known.removed or termination.removed
-            after = termination.grace_s if termination.grace_s is not None else pod_spec.grace_period_s(worker.pod)
-            if after < before:
-                known.grace_s = after
+            # The pod may already carry the new period, so the comparison is with the one that was remembered.
+            if grace_s < worker.grace_s:
+                known.grace_s = worker.grace_s = grace_s
                 if worker.phase is Phase.TERMINATING and worker.step is not None:
                     worker.step.cancel()
         worker.wake.set()
+
+    @contextlib.contextmanager
+    def uninterrupted(self, uid: str) -> Iterator[None]:
+        """Make a request to terminate wait for the end of this part of a sync.
+
+        A runtime whose caller hangs up in the middle of a start leaves a container that has failed for no reason of its own.
+        """
+        worker = self._workers[uid]
+        worker.is_protected = True
+        try:
+            yield
+        finally:
+            worker.is_protected = False
+            if worker.termination is not None and worker.step is not None:
+                worker.step.cancel()
 
     # Questions
 
@@ -199,7 +222,7 @@ class PodWorkers:
             if worker.termination is not None:
                 break
             if isinstance(outcome, SyncOutcome) and outcome.is_terminal:
-                worker.termination = Termination()
+                self.terminate(uid, Termination())
                 break
             after_s = outcome.after_s if isinstance(outcome, SyncOutcome) and outcome.after_s is not None else self._resync_s
             await _wait(worker.wake, cluster_time.less_skipped(min(after_s, self._resync_s), cluster_time.lead_s() - lead_s))
@@ -274,7 +297,12 @@ async def _guarded(work: Callable[[], object], on_error: object, pod: Pod) -> ob
 
 
 def _grace(pod: Pod, termination: Termination) -> int:
-    return termination.grace_s if termination.grace_s is not None else pod_spec.grace_period_s(pod)
+    """The shorter of the deletion's and the request's grace period. The pod's own counts only if there is neither."""
+    if termination.grace_s is None:
+        return pod_spec.grace_period_s(pod)
+    if pod_spec.is_deleted(pod):
+        return min(termination.grace_s, pod_spec.grace_period_s(pod))
+    return termination.grace_s
 
 
 async def _wait(event: asyncio.Event, timeout_s: float) -> None:

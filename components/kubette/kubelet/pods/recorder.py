@@ -14,7 +14,7 @@ class EventRecorder:
     def __init__(self, sink: Recorder | None, node_name: str) -> None:
         self._sink, self._node_name = sink, node_name
 
-    def pod(self, pod: pod_spec.Pod, type: str, reason: str, message: str, container: str = "") -> None:
+    def pod(self, pod: pod_spec.Pod, type: str, reason: str, message: str, container: str = "", annotations: dict[str, str] | None = None) -> None:
         if self._sink is None:
             return
         metadata = pod["metadata"]
@@ -25,7 +25,7 @@ class EventRecorder:
         reference: dict[str, Any] = {"kind": "Pod", "namespace": pod_spec.namespace(pod), "name": pod_spec.name(pod), "uid": uid, "apiVersion": "v1"}
         if metadata.get("resourceVersion"):
             reference["resourceVersion"] = metadata["resourceVersion"]
-        self._sink.event(reference, type, reason, message, field_path=pod_spec.field_path(pod, container) if container else "")
+        self._sink.event(reference, type, reason, message, annotations, field_path=pod_spec.field_path(pod, container) if container else "")
 
     def node(self, type: str, reason: str, message: str) -> None:
         if self._sink is not None:

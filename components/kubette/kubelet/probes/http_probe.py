@@ -3,6 +3,9 @@
 Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
 """
 
+import dataclasses
+import os
+import socket
 import ssl
 import string
 import urllib.parse
@@ -31,9 +34,30 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
 
     @property
+    def address(self) -> str:
+        return joined(self.host, self.port)
+
+    @property
     def url(self) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{self.scheme}://{host}:{self.port}{self.path}"
+        return f"{self.scheme}://{self.address}{self.path}"
+
+
+def joined(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def described(error: OSError, address: str) -> str:
+    """Describe a failed connection in the words of Go's net package."""
+    if isinstance(error, ssl.SSLError):
+        if error.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
+            return "http: server gave HTTP response to HTTPS client"
+        return f"tls: {(error.reason or 'handshake failure').lower().replace('_', ' ')}"
+    if isinstance(error, socket.gaierror):
+        return f"dial tcp: lookup {address.rpartition(':')[0]}: no such host"
+    cause = os.strerror(error.errno).lower() if error.errno else str(error)
+    if isinstance(error, ConnectionResetError):
+        return f"read tcp {address}: read: connection reset by peer"
+    return f"dial tcp {address}: connect: {cause}"
 
 
 def resolve_port(port: Any, container: dict[str, Any]) -> int:
@@ -46,18 +70,21 @@ def resolve_port(port: Any, container: dict[str, Any]) -> int:
     for entry in container.get("ports") or []:
         if entry.get("name") == port:
             return int(entry["containerPort"])
-    raise ProbeError(f"couldn't find port: {port!r} in container {container['name']}")
+    # Upstream tries an unknown name as a number, and reports that error.
+    raise ProbeError(f'strconv.Atoi: parsing "{port}": invalid syntax')
 
 
-def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str) -> Request:
+def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, purpose: str = "probe") -> Request:
     """The request of an httpGet action. Raises ProbeError for a port that does not exist."""
     path = str(action.get("path") or "/")
-    headers = {
-        "User-Agent": f"kube-probe/{'.'.join(map(str, version.major_minor()))}",
-        "Accept": "*/*",
-    }
+    headers: dict[str, str] = {}
     for header in action.get("httpHeaders") or []:
-        headers[header["name"]] = header.get("value", "")
+        name = header["name"].title()
+        value = header.get("value", "")
+        headers[name] = f"{headers[name]}, {value}" if name in headers else value
+    major, minor = version.major_minor()
+    headers.setdefault("User-Agent", f"kube-{purpose}/{major}.{minor}")
+    headers.setdefault("Accept", "*/*")
     if headers["Accept"] == "":
         del headers["Accept"]
     scheme = str(action.get("scheme") or "HTTP").lower()
@@ -80,18 +107,33 @@ async def get(request: Request, context: ssl.SSLContext | None = None, kept: Hea
     for _ in range(REDIRECTS_MAX):
         status, headers, body = await _get_once(request, context, kept)
         location = headers.get("location", "")
-        if status not in (301, 302, 303, 307, 308) or not location.startswith("/"):
+        following = _redirected(request, location) if status in (301, 302, 303, 307, 308) and location else None
+        if following is None:
             return status, headers, body
-        request = Request(request.scheme, request.host, request.port, location, request.headers)
+        request = following
     raise ProbeError("stopped after 10 redirects")
+
+
+def _redirected(request: Request, location: str) -> Request | None:
+    """The next request, or None if the redirect leads to another host. Raises ProbeError."""
+    try:
+        target = urllib.parse.urlsplit(urllib.parse.urljoin(request.url, location))
+        port = target.port or (443 if target.scheme == "https" else 80)
+    except ValueError as error:
+        raise ProbeError(f'failed to parse Location header "{location}": {error}') from error
+    if target.hostname != request.host.lower():
+        return None
+    if target.scheme not in ("http", "https"):
+        raise ProbeError(f'unsupported protocol scheme "{target.scheme}"')
+    path = (target.path or "/") + (f"?{target.query}" if target.query else "")
+    return dataclasses.replace(request, scheme=target.scheme, port=port, path=path)
 
 
 async def _get_once(request: Request, context: ssl.SSLContext | None, kept: HealthLine | None) -> tuple[int, dict[str, str], bytes]:
     if not request.host:
         raise ProbeError("no IP address")
     secure = (context or unverified()) if request.scheme == "https" else None
-    host = f"[{request.host}]" if ":" in request.host else request.host
-    headers = {"Host": f"{host}:{request.port}", **{name.title(): value for name, value in request.headers.items()}}
+    headers = {"Host": request.address, **{name.title(): value for name, value in request.headers.items()}}
     headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
     if kept is None:
         headers.setdefault("Connection", "close")

@@ -6,13 +6,12 @@ probe the task sleeps until it is poked. Results are told by `changed(uid)`; onl
 """
 
 import asyncio
-import ssl
+import contextlib
 from collections.abc import Callable
 from typing import Any
 
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.health_line import HealthLine
-from kubette.component_base.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.pod_actions import ProbeResults
@@ -20,14 +19,14 @@ from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
-from kubette.kubelet.probes import http_probe
+from kubette.kubelet.probes import handlers, http_probe
+from kubette.kubelet.probes.measures import ProbeMeasures
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
 ATTEMPTS_MAX = 3  # upstream's maxProbeRetries: for errors of the probing itself
-OUTPUT_BYTES_MAX = 10 * 1024
 
 
 class Prober:
@@ -41,10 +40,14 @@ class Prober:
         clock: Clock,
         runtime_of: Callable[[str], PodRuntime | None],
         changed: Callable[[str], None],
-        counter: Counter,
+        measures: ProbeMeasures,
+        node_ip: str = "127.0.0.1",
     ) -> None:
         self._scope, self._cri, self._recorder, self._clock = scope, cri, recorder, clock
-        self._runtime_of, self._changed, self._counter = runtime_of, changed, counter
+        self._runtime_of = runtime_of
+        self._changed = changed
+        self._measures = measures
+        self._node_ip = node_ip
         self._workers: dict[tuple[str, str, Kind], _Worker] = {}
         self._tls = http_probe.unverified()
 
@@ -75,6 +78,7 @@ class Prober:
 
     def remove_pod(self, uid: str) -> None:
         self._remove([k for k in self._workers if k[0] == uid])
+        self._measures.forget(uid)
 
     def _remove(self, keys: list[tuple[str, str, Kind]]) -> None:
         for key in keys:
@@ -99,6 +103,9 @@ class Prober:
                 found[kind][worker.container_id] = worker.state.result is Result.SUCCESS
         return found[Kind.READINESS], found[Kind.STARTUP]
 
+    def metrics(self) -> str:
+        return self._measures.render()
+
     def statistics(self) -> dict[str, int]:
         return {"workers": len(self._workers)}
 
@@ -111,9 +118,14 @@ class Prober:
                 await worker.poked.wait()
                 continue
             if container.id != worker.container_id or worker.state is None:
-                worker.container_id, worker.state = container.id, ProbeState.begin(kind, worker.spec)
+                worker.container_id = container.id
+                worker.state = self._first_state(worker, container)
+                worker.seen_at = self._clock.monotonic()
                 self._changed(uid)
-            running_s, period_s = self._clock.wall() - container.started_at, float(worker.spec.get("periodSeconds") or 10)
+            began = self._clock.monotonic()
+            # The start time alone would lie in the future after the node's clock was set back.
+            running_s = max(self._clock.wall() - container.started_at, began - worker.seen_at)
+            period_s = float(worker.spec.get("periodSeconds") or 10)
             delay_s = float(worker.spec.get("initialDelaySeconds") or (period_s if kind is Kind.LIVENESS else 0))
             if running_s < delay_s:
                 await asyncio.sleep(delay_s - running_s)
@@ -122,7 +134,27 @@ class Prober:
                 await worker.poked.wait()
                 continue
             await self._probe_once(uid, worker, container)
-            await asyncio.sleep(period_s)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(began + period_s - self._clock.monotonic()):
+                    await self._wait_replaced(uid, worker)
+
+    async def _wait_replaced(self, uid: str, worker: "_Worker") -> None:
+        """Wait until the probed container no longer runs. Its successor must not have to wait for the rest of the period."""
+        while (container := self._running(uid, worker.container["name"])) and container.id == worker.container_id:
+            worker.poked.clear()
+            await worker.poked.wait()
+
+    def _first_state(self, worker: "_Worker", container: Container) -> ProbeState:
+        """Since 1.35 a container that was started or ready before the kubelet restarted stays so until a probe fails."""
+        state = ProbeState.begin(worker.kind, worker.spec)
+        field = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
+        if field is None or version.major_minor() < (1, 35):
+            return state
+        status = worker.pod.get("status") or {}
+        for entry in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:
+            if entry.get(field) and str(entry.get("containerID")).endswith(f"//{container.id}"):
+                state.result = Result.SUCCESS
+        return state
 
     def _running(self, uid: str, name: str) -> Container | None:
         runtime = self._runtime_of(uid)
@@ -137,22 +169,25 @@ class Prober:
         return startup.container_id == container_id and startup.state is not None and startup.state.result is Result.SUCCESS
 
     async def _probe_once(self, uid: str, worker: "_Worker", container: Container) -> None:
-        outcome, output = await self._attempts(worker, container)
-        pod, name, kind = worker.pod, worker.container["name"], worker.kind
-        state = worker.state
-        if outcome is None or state is None or worker.container_id != container.id:
+        began = self._clock.monotonic()
+        outcome = await self._attempts(worker, container)
+        pod = worker.pod
+        name = worker.container["name"]
+        kind = worker.kind
+        if outcome is None or worker.state is None or worker.container_id != container.id:
             return
-        label = "successful" if outcome is Result.SUCCESS else "failed"
-        self._counter.inc(kind.value, label, name, pod_spec.name(pod), pod_spec.namespace(pod), uid)
-        if outcome is Result.FAILURE:
-            self._recorder.pod(pod, WARNING, "Unhealthy", f"{kind.value} probe failed: {output}", name)
-        if state.observe(outcome):
-            log.v(3, "Probe result changed", pod=pod_spec.key(pod), container=name, probe=kind.value, result=outcome.value)
+        self._measures.probed(pod, name, kind, outcome.result, self._clock.monotonic() - began)
+        if outcome.result is Result.FAILURE:
+            self._recorder.pod(pod, WARNING, "Unhealthy", f"{kind.value} probe failed: {outcome.message}", name)
+        elif outcome.message:
+            self._recorder.pod(pod, WARNING, "ProbeWarning", f"{kind.value} probe warning: {outcome.message}", name)
+        if worker.state.observe(outcome.result):
+            log.v(3, "Probe result changed", pod=pod_spec.key(pod), container=name, probe=kind.value, result=outcome.result.value)
             self._changed(uid)
             if kind is Kind.STARTUP:
                 self.poke(uid)
 
-    async def _attempts(self, worker: "_Worker", container: Container) -> tuple[Result | None, str]:
+    async def _attempts(self, worker: "_Worker", container: Container) -> handlers.Outcome | None:
         """The outcome of one probe; None when the probing itself failed each time (its result is then left as it is)."""
         error_text = ""
         for _ in range(ATTEMPTS_MAX):
@@ -162,111 +197,49 @@ class Prober:
                 error_text = str(error)
         text = f"{worker.kind.value} probe errored and resulted in unknown state: {error_text}"
         self._recorder.pod(worker.pod, WARNING, "Unhealthy", text, worker.container["name"])
-        return None, error_text
+        return None
 
-    async def _probe(self, worker: "_Worker", container: Container) -> tuple[Result, str]:
-        spec, timeout_s = worker.spec, float(worker.spec.get("timeoutSeconds") or 1)
+    async def _probe(self, worker: "_Worker", container: Container) -> handlers.Outcome:
+        spec = worker.spec
+        timeout_s = float(spec.get("timeoutSeconds") or 1)
         if "exec" in spec:
-            return await self._exec(container, spec["exec"].get("command") or [], timeout_s)
-        runtime = self._runtime_of(pod_spec.uid(worker.pod))
-        sandbox = runtime.ready_sandbox if runtime else None
-        # A pod on the node's network answers on the node's loopback, whatever addresses the node has.
-        ip = "127.0.0.1" if pod_spec.host_network(worker.pod) else sandbox.ips[0] if sandbox and sandbox.ips else ""
-        if not ip:
-            raise http_probe.ProbeError("the pod has no IP address")
+            return await handlers.execute(self._cri, container.id, worker.container, spec["exec"].get("command") or [], timeout_s)
+        ip = self._address_of(worker.pod)
         if "httpGet" in spec:
             # Departure: upstream dials anew for each probe. The control plane's readiness is asked each second; that it still listens, its liveness probes find out.
             is_kept = worker.kind is Kind.READINESS and pod_spec.is_static(worker.pod) and spec["httpGet"].get("scheme") == "HTTPS"
-            return await _http(http_probe.request_of(spec["httpGet"], worker.container, ip), timeout_s, self._tls, worker.line if is_kept else None)
+            request = http_probe.request_of(spec["httpGet"], worker.container, ip)
+            return await handlers.http(request, timeout_s, self._tls, worker.line if is_kept else None)
         if "tcpSocket" in spec:
-            return await _tcp(spec["tcpSocket"], worker.container, ip, timeout_s)
+            port = http_probe.resolve_port(spec["tcpSocket"]["port"], worker.container)
+            return await handlers.tcp(spec["tcpSocket"].get("host") or ip, port, timeout_s)
         if "grpc" in spec:
-            return await _grpc(spec["grpc"], ip, timeout_s)
-        raise http_probe.ProbeError(f"missing probe handler for {pod_spec.key(worker.pod)}:{worker.container['name']}")
+            return await handlers.grpc_health(spec["grpc"], ip, timeout_s)
+        raise http_probe.ProbeError(f"missing probe handler for {pod_spec.described(worker.pod)}:{worker.container['name']}")
 
-    async def _exec(self, container: Container, command: list[str], timeout_s: float) -> tuple[Result, str]:
-        try:
-            code, output = await self._cri.exec_sync(container.id, command, timeout_s)
-        except CriError as error:
-            if error.code == "DeadlineExceeded":
-                return Result.FAILURE, f"command timed out: {error.message}"
-            raise
-        text = output[:OUTPUT_BYTES_MAX].decode(errors="replace")
-        return (Result.SUCCESS if code == 0 else Result.FAILURE), text
+    def _address_of(self, pod: Pod) -> str:
+        """The pod's IP, which for a pod on the host network is the node's. Raises ProbeError."""
+        if pod_spec.host_network(pod):
+            return self._node_ip
+        runtime = self._runtime_of(pod_spec.uid(pod))
+        sandbox = runtime.ready_sandbox if runtime else None
+        if sandbox is None or not sandbox.ips:
+            raise http_probe.ProbeError("the pod has no IP address")
+        return sandbox.ips[0]
 
 
 class _Worker:
     """One probe of one container name; the container behind it changes."""
 
-    __slots__ = ("container", "container_id", "kind", "line", "pod", "poked", "spec", "state", "task")
+    __slots__ = ("container", "container_id", "kind", "line", "pod", "poked", "seen_at", "spec", "state", "task")
 
     def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
         self.kind, self.spec = kind, spec
         self.pod: Pod = {}
         self.container: dict[str, Any] = {}
         self.container_id = ""
+        self.seen_at = 0.0
         self.state: ProbeState | None = None
         self.poked = asyncio.Event()
         self.line = HealthLine()
         self.task: asyncio.Task[Any] | None = None
-
-
-async def _http(request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None) -> tuple[Result, str]:
-    try:
-        async with asyncio.timeout(timeout_s):
-            status, _, body = await http_probe.get(request, context, kept)
-    except TimeoutError:
-        return Result.FAILURE, f'Get "{request.url}": context deadline exceeded (Client.Timeout exceeded while awaiting headers)'
-    except OSError as error:
-        return Result.FAILURE, f'Get "{request.url}": dial tcp {request.host}:{request.port}: connect: {_reason(error)}'
-    except http_probe.ProbeError as error:
-        return Result.FAILURE, f'Get "{request.url}": {error}'
-    if 200 <= status < 400:
-        return Result.SUCCESS, body.decode(errors="replace")
-    return Result.FAILURE, f"HTTP probe failed with statuscode: {status}"
-
-
-async def _tcp(action: dict[str, Any], container: dict[str, Any], ip: str, timeout_s: float) -> tuple[Result, str]:
-    host, port = action.get("host") or ip, http_probe.resolve_port(action["port"], container)
-    try:
-        async with asyncio.timeout(timeout_s):
-            _, writer = await asyncio.open_connection(host, port)
-    except TimeoutError:
-        return Result.FAILURE, f"dial tcp {host}:{port}: i/o timeout"
-    except OSError as error:
-        return Result.FAILURE, f"dial tcp {host}:{port}: connect: {_reason(error)}"
-    writer.close()
-    return Result.SUCCESS, ""
-
-
-def _reason(error: OSError) -> str:
-    import errno
-
-    return {errno.ECONNREFUSED: "connection refused", errno.EHOSTUNREACH: "no route to host", errno.ENETUNREACH: "network is unreachable"}.get(
-        error.errno or 0, (error.strerror or str(error)).lower()
-    )
-
-
-async def _grpc(action: dict[str, Any], ip: str, timeout_s: float) -> tuple[Result, str]:
-    """grpc.health.v1.Health/Check, its two one-field messages written by hand."""
-    import grpc
-
-    service = (action.get("service") or "").encode()
-    request = (b"\x0a" + bytes([len(service)]) + service) if service else b""
-    address = f"{ip}:{int(action['port'])}"
-    async with grpc.aio.insecure_channel(address, options=[("grpc.enable_http_proxy", 0)]) as channel:
-        check = channel.unary_unary("/grpc.health.v1.Health/Check")
-        try:
-            answer = await check(request, timeout=timeout_s)
-        except grpc.RpcError as error:
-            code = error.code()  # type: ignore[attr-defined]
-            if code is grpc.StatusCode.UNIMPLEMENTED:
-                return Result.FAILURE, f'error: this server does not implement the grpc health protocol (grpc.health.v1.Health): "{address}"'
-            if code in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNAVAILABLE):
-                return Result.FAILURE, f'timeout: failed to connect service "{address}" within {timeout_s:g}s: context deadline exceeded'
-            return Result.FAILURE, f"error: health rpc probe failed: {error.details()}"  # type: ignore[attr-defined]
-    serving = answer[1] if len(answer) >= 2 and answer[0] == 0x08 else 0
-    names = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
-    if serving == 1:
-        return Result.SUCCESS, "service healthy"
-    return Result.FAILURE, f"service unhealthy (responded with {names.get(serving, str(serving))!r})".replace("'", '"')

@@ -114,8 +114,7 @@ class KubeletServer:
         return web.Response(text=self._metrics.render() + self._agent.volume_metrics(), headers={"Content-Type": METRICS_TYPE})
 
     async def probe_metrics(self, request: web.Request) -> web.Response:
-        lines = [line for line in self._metrics.render().splitlines() if "prober_" in line]
-        return web.Response(text="\n".join(lines) + "\n", headers={"Content-Type": METRICS_TYPE})
+        return web.Response(text=self._agent.prober.metrics(), headers={"Content-Type": METRICS_TYPE})
 
     async def resource_metrics(self, request: web.Request) -> web.Response:
         return web.Response(text=await self._statistics.resource_metrics(), headers={"Content-Type": METRICS_TYPE})

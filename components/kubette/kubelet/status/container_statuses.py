@@ -8,6 +8,7 @@ from typing import Any
 from kubette.apimachinery import timestamps
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.decisions.resize import Progress
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
@@ -18,6 +19,8 @@ CONTAINER_CREATING = "ContainerCreating"
 POD_INITIALIZING = "PodInitializing"
 RUNTIME_PREFIX = "containerd://"
 MESSAGES_MAX = 12 * 1024  # characters of all termination messages of a pod
+RESTARTING_ALL = "RestartingAllContainers"
+_REMOVED = "The container is removed because RestartAllContainers in place"
 _NOT_LOCATED = "The container could not be located when the pod was terminated"
 _NOT_LOCATED_USED_TO_RUN = "The container could not be located when the pod was deleted.  The container used to be Running"
 _INITIALIZED_BEFORE = "Unable to get init container status from container runtime and pod has been initialized, treat it as exited normally"
@@ -46,7 +49,10 @@ class Inputs:
     is_terminal: bool = False  # all containers are stopped for good
     terminated_reason: tuple[str, str] | None = None  # why the kubelet ended the pod: Evicted, DeadlineExceeded
     is_disruption: bool = False  # and that it did so for the node's sake
-    resize: tuple[str, str, str] | None = None  # the condition of a resize that is not done, its reason and message
+    resize: tuple[str, str, str] | None = None  # the condition of a resize that waits, its reason and message
+    resize_progress: Progress | None = None  # a resize that is allocated, but not yet carried out
+    actuated: Pod | None = None  # the pod with the resources that its running containers have, if these are not the allocated ones
+    disruption_message: str = ""  # of the DisruptionTarget condition, if it differs from the pod's message
 
 
 def unknown_end(message: str = _NOT_LOCATED) -> Object:
@@ -55,7 +61,7 @@ def unknown_end(message: str = _NOT_LOCATED) -> Object:
 
 
 def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
-    """One status a container, in the order of the spec."""
+    """One status a container. Init containers are in the order of the spec, the others are sorted by name."""
     specs = {Group.INIT: pod_spec.init_containers, Group.REGULAR: pod_spec.containers, Group.EPHEMERAL: pod_spec.ephemeral_containers}[group](pod)
     shown = {s["name"]: s for s in (pod.get("status") or {}).get(group.value) or []}
     answer = []
@@ -68,9 +74,9 @@ def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inpu
         if inputs.release >= (1, 31) and (mounts := _volume_mounts(spec)):
             status["volumeMounts"] = mounts
         if inputs.release >= (1, 33) and attempts:
-            _resources(spec, status)
+            _resources(spec, status, inputs.actuated)
         answer.append(status)
-    return answer
+    return answer if group is Group.INIT else sorted(answer, key=lambda status: status["name"])
 
 
 def _terminated(container: Container) -> Object:
@@ -121,7 +127,8 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
 def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, runtime: PodRuntime) -> Status:
     """A container the runtime does not know (yet, or any more)."""
     old_state, old_last = (old or {}).get("state") or {}, (old or {}).get("lastState") or {}
-    if old is not None and old_state.get("terminated"):
+    is_removed = _was_restarting_all(pod) and old is not None and "waiting" not in old_state
+    if old is not None and old_state.get("terminated") and not is_removed:
         # It ended and was garbage-collected: what we reported stays true.
         return dict(old)
     status: Status = {
@@ -134,7 +141,11 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
         "imageID": "",
     }
     regular = {c["name"] for c in pod_spec.containers(pod)}
-    if group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
+    if is_removed:
+        status["state"] = {"waiting": {"reason": RESTARTING_ALL, "message": _REMOVED}}
+        status["lastState"] = {"terminated": unknown_end(_REMOVED) | {"reason": RESTARTING_ALL}}
+        status["restartCount"] += 1
+    elif group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
         status["state"] = {
             "terminated": {"exitCode": 0, "reason": "Completed", "message": _INITIALIZED_BEFORE, "startedAt": None, "finishedAt": None}
         }
@@ -143,6 +154,11 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
         status["lastState"] = {"terminated": unknown_end(_NOT_LOCATED_USED_TO_RUN)}
         status["restartCount"] += not pod_spec.is_deleted(pod)
     return status
+
+
+def _was_restarting_all(pod: Pod) -> bool:
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    return any(c["type"] == "AllContainersRestarting" and c.get("status") == "True" for c in conditions)
 
 
 def _apply_waiting(pod: Pod, spec: Object, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
@@ -179,10 +195,12 @@ def _volume_mounts(spec: Object) -> list[Object]:
     return mounts
 
 
-def _resources(spec: Object, status: Status) -> None:
+def _resources(spec: Object, status: Status, actuated: Pod | None) -> None:
     resources = spec.get("resources") or {}
     if resources.get("requests"):
         status["allocatedResources"] = resources["requests"]
+    if actuated is not None and status["state"].get("running"):
+        resources = (pod_spec.find_container(actuated, spec["name"]) or spec).get("resources") or {}
     status["resources"] = {k: v for k, v in resources.items() if v}
 
 

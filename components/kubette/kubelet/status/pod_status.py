@@ -8,7 +8,7 @@ from typing import Any
 from kubette.api import pod_resources, qos
 from kubette.apimachinery import timestamps
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
-from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.decisions import pod_actions, resize
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import container_statuses
@@ -17,6 +17,7 @@ from kubette.kubelet.status.container_statuses import Group, Inputs
 # Nobody else writes these: one that is not there any more is over.
 PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
 OWN_CONDITIONS = PASSING_CONDITIONS | {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"}
+TERMINATION_BY_KUBELET = "TerminationByKubelet"
 
 Status = dict[str, Any]
 Object = dict[str, Any]
@@ -46,17 +47,42 @@ def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
     status["qosClass"] = old.get("qosClass") or qos.qos_class(pod)
     status["startTime"] = old.get("startTime") or timestamps.format_time(inputs.now)
     if inputs.release >= (1, 36):
-        # What the pod has as a whole: its own resources, or the sum of its containers'.
-        totals = {side: {name: str(amount) for name, amount in pod_resources.total(pod["spec"], side).items()} for side in ("limits", "requests")}
-        status["resources"] = {side: amounts for side, amounts in totals.items() if amounts}
-        if totals["requests"]:
-            status["allocatedResources"] = totals["requests"]
+        _pod_resources(pod, status, inputs)
     _addresses(pod, runtime, inputs, old, status)
     status["conditions"] = conditions(pod, runtime, status, old.get("conditions") or [], inputs)
     if inputs.is_terminal:
         _end(pod, status)
     container_statuses.limit_messages(status)
     return status
+
+
+def rejected_status(pod: Pod, reason: str, message: str, inputs: Inputs) -> Status:
+    """The status of a pod that the node does not admit."""
+    status = {**(pod.get("status") or {}), "phase": "Failed", "reason": reason, "message": f"Pod was rejected: {message}"}
+    status.setdefault("startTime", timestamps.format_time(inputs.now))
+    if inputs.is_generation_tracked and pod["metadata"].get("generation"):
+        status["observedGeneration"] = pod["metadata"]["generation"]
+    return status
+
+
+def with_sandbox(status: Status, now: float) -> Status:
+    """The status with PodReadyToStartContainers true."""
+    ready = {"status": "True", "lastTransitionTime": timestamps.format_time(now)}
+    conditions = [c | ready if c["type"] == "PodReadyToStartContainers" else c for c in status.get("conditions") or ()]
+    return {**status, "conditions": conditions}
+
+
+def _pod_resources(pod: Pod, status: Status, inputs: Inputs) -> None:
+    """What the pod has as a whole: its own resources, or the sum of its containers'."""
+    if allocated := pod_resources.total(pod["spec"], "requests"):
+        status["allocatedResources"] = {name: str(amount) for name, amount in allocated.items()}
+    actuated = inputs.actuated or pod
+    # A running pod shows the limits of its cgroup, and has none where one container is unlimited.
+    limits = resize.pod_limits(actuated) if status["phase"] == "Running" else pod_resources.total(actuated["spec"], "limits")
+    status["resources"] = {}
+    for side, amounts in (("limits", limits), ("requests", pod_resources.total(actuated["spec"], "requests"))):
+        if amounts:
+            status["resources"][side] = {name: str(amount) for name, amount in amounts.items()}
 
 
 def _end(pod: Pod, status: Status) -> None:
@@ -105,7 +131,7 @@ def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -
         end = _last_end(known)
         if end is None:
             pending += 1
-        elif end["exitCode"] != 0 and not pod_spec.container_wants_restart(pod, spec, end["exitCode"]):
+        elif end["exitCode"] != 0 and not _runs_again(pod, spec, end):
             return "Failed"
     stopped = succeeded = over = 0
     for spec in pod_spec.containers(pod):
@@ -120,7 +146,7 @@ def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -
         else:
             stopped += 1
             succeeded += end["exitCode"] == 0 and "terminated" in known["state"]
-            over += not pod_spec.container_wants_restart(pod, spec, end["exitCode"])
+            over += not _runs_again(pod, spec, end)
     if pending or waiting or (pending_sidecars and not _has_run(pod, runtime)) or unknown:
         return "Pending"
     if running:
@@ -130,6 +156,10 @@ def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -
     if stopped != over and (not is_terminal or pod_spec.is_static(pod)):
         return "Running"
     return "Succeeded" if stopped == succeeded else "Failed"
+
+
+def _runs_again(pod: Pod, container: Object, end: Object) -> bool:
+    return end.get("reason") == container_statuses.RESTARTING_ALL or pod_spec.container_wants_restart(pod, container, end["exitCode"])
 
 
 def _last_end(known: Status | None) -> Object | None:
@@ -153,18 +183,26 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
     own: list[Object] = []
     if inputs.release >= (1, 29):
         own.append({"type": "PodReadyToStartContainers", "status": "False" if pod_actions.sandbox_changed(pod, runtime)[0] else "True"})
-    own.append({"type": "Initialized", **_initialized(pod, status)})
+    initialized = _initialized(pod, status)
+    was_initialized = any(c["type"] == "Initialized" and c.get("status") == "True" for c in old)
+    if initialized["status"] == "False" and was_initialized and inputs.release >= (1, 36):
+        initialized = {"status": "True"}
+    own.append({"type": "Initialized", **initialized})
     containers_ready = _containers_ready(pod, status)
     own.append({"type": "Ready", **_ready(pod, old, containers_ready)})
     own.append({"type": "ContainersReady", **containers_ready})
     own.append({"type": "PodScheduled", "status": "True"})
     if inputs.release >= (1, 36) and pod_spec.could_restart_all(pod):
-        own.append({"type": "AllContainersRestarting", "status": "True" if pod_actions.restarting_all(pod, runtime) else "False"})
+        own.append({"type": "AllContainersRestarting", **_restarting_all(pod, runtime, status)})
     if inputs.resize:
         kind, reason, message = inputs.resize
         own.append({"type": kind, "status": "True", "reason": reason, "message": message})
-    if inputs.is_disruption and inputs.terminated_reason:
-        own.append({"type": "DisruptionTarget", "status": "True", "reason": "TerminationByKubelet", "message": inputs.terminated_reason[1]})
+    if progress := inputs.resize_progress:
+        failure = {"reason": "Error", "message": progress.error} if progress.error else {}
+        own.append({"type": "PodResizeInProgress", "status": "True", **failure, "observedGeneration": progress.generation})
+    if inputs.is_terminal and inputs.is_disruption and inputs.terminated_reason:
+        message = inputs.disruption_message or inputs.terminated_reason[1]
+        own.append({"type": "DisruptionTarget", "status": "True", "reason": TERMINATION_BY_KUBELET, "message": message})
     by_type = {c["type"]: c for c in old}
     generation = pod["metadata"].get("generation") if inputs.is_generation_tracked else None
     for condition in own:
@@ -173,7 +211,9 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
         condition["lastProbeTime"] = None
         condition["lastTransitionTime"] = (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
         if generation:
-            condition["observedGeneration"] = generation
+            condition.setdefault("observedGeneration", generation)
+        else:
+            condition.pop("observedGeneration", None)
     names = OWN_CONDITIONS | {c["type"] for c in own}
     return own + [c for c in old if c["type"] not in names]
 
@@ -184,6 +224,14 @@ def _completed(status: Status) -> Object | None:
     if status["phase"] == "Failed":
         return {"status": "False", "reason": "PodFailed"}
     return None
+
+
+def _restarting_all(pod: Pod, runtime: PodRuntime, status: Status) -> Object:
+    if completed := _completed(status):
+        return completed
+    if pod_actions.restarting_all(pod, runtime):
+        return {"status": "True", "reason": "RestartAllContainersStarted", "message": "container exited with restart policy rule"}
+    return {"status": "False"}
 
 
 def _initialized(pod: Pod, status: Status) -> Object:

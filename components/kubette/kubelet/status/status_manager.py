@@ -73,8 +73,8 @@ class StatusManager:
         if known is None or uid in self._dirty:
             return
         if pod_spec.is_deleted(shown) and self._may_delete(uid):
-            if uid not in self._busy:
-                self.mark(uid)
+            # Also during a write: that one may have begun before the pod was deleted.
+            self.mark(uid)
             return
         now, last = self._clock.monotonic(), self._reconciled_at.get(uid, -RECONCILE_S)
         if last <= now and status_patch.status_patch(shown.get("status") or {}, known):

@@ -6,7 +6,7 @@ replaced or removed. The uid in it makes the server refuse a pod that was delete
 
 from typing import Any
 
-from kubette.kubelet.status.pod_status import PASSING_CONDITIONS
+from kubette.kubelet.status.pod_status import OWN_CONDITIONS, PASSING_CONDITIONS, TERMINATION_BY_KUBELET
 
 Object = dict[str, Any]
 
@@ -27,6 +27,11 @@ def normalized(value: Any) -> Any:
     return value
 
 
+def is_kubelets(condition: Object) -> bool:
+    """Whether the kubelet writes this condition. Its copy of any other may be stale, and must never be written back."""
+    return condition["type"] in OWN_CONDITIONS or condition.get("reason") == TERMINATION_BY_KUBELET
+
+
 def status_patch(shown: Object, known: Object) -> Object | None:
     """The `status` part of the patch from what the server shows to what the kubelet knows; None when they say the same."""
     patch: Object = {}
@@ -37,7 +42,7 @@ def status_patch(shown: Object, known: Object) -> Object | None:
             changed = [
                 {**dict.fromkeys(by_type.get(c["type"], {}).keys() - c.keys()), **c}
                 for c in known.get("conditions") or []
-                if normalized(by_type.get(c["type"])) != normalized(c)
+                if is_kubelets(c) and normalized(by_type.get(c["type"])) != normalized(c)
             ]
             present = {c["type"] for c in known.get("conditions") or []}
             changed += [{"$patch": "delete", "type": kind} for kind in by_type if kind in PASSING_CONDITIONS and kind not in present]

@@ -1,15 +1,14 @@
-"""Watches memory and disk: sets the node's pressure conditions, evicts a pod when memory runs out, and pods that write more than they may (kubelet/eviction).
+"""Sets the node's pressure conditions and evicts pods (kubelet/eviction).
 
-For the node's sake one pod a round goes, then it looks again. A full disk evicts nobody here: it is the host's, images are collected, and the condition
-keeps new pods away.
+A pod goes when it writes more than its own limits allow, or when the node is short of memory, disk space, inodes or process ids.
+For a full disk, unused images are removed first. Then one pod goes at a time, and the manager looks again when it is cleaned up.
 """
 
-import os
+import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 from kubette.component_base import logs
-from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -20,18 +19,21 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import Termination
+from kubette.kubelet.pods.recorder import WARNING, EventRecorder
+from kubette.kubelet.upkeep.pod_usage import PodUsage
+from kubette.kubelet.volumes.stats import Usage
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
 PERIOD_S = 10.0  # upstream's monitoringInterval
-MEMORY = "memory.available"
+CLEANUP_TIMEOUT_S = 30.0
 IMMEDIATE_GRACE_S = 1
 
 
 class EvictionManager:
-    """One look every ten seconds. `volumes_of(pod)` answers the bytes of its local volumes by name."""
+    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes the images that no container uses."""
 
     def __init__(
         self,
@@ -41,88 +43,108 @@ class EvictionManager:
         pods: PodManager,
         node: NodeState,
         clock: Clock,
-        volumes_of: Callable[[Pod], Awaitable[Mapping[str, int]]],
+        volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]],
+        recorder: EventRecorder,
+        free_images: Callable[[], Awaitable[None]],
     ) -> None:
-        self._config, self._cri, self._agent, self._pods, self._node, self._clock = config, cri, agent, pods, node, clock
+        self._config = config
+        self._agent = agent
+        self._pods = pods
+        self._node = node
+        self._clock = clock
         self._volumes_of = volumes_of
+        self._recorder = recorder
+        self._free_images = free_images
+        self._usage = PodUsage(cri, config.pod_logs_dir, volumes_of)
         self._met_since: dict[eviction.Threshold, float] = {}
+        self._wake = asyncio.Event()
+
+    def poke(self) -> None:
+        """Look now, without waiting for the period to end."""
+        self._wake.set()
 
     async def run(self) -> None:
         while True:
+            self._wake.clear()
+            evicted: list[Pod] = []
             try:
-                if not (self._config.limits_local_storage and await self._evict_writers()):
-                    await self._look()
+                due = self._observe()
+                evicted = await self._evict_writers() or await self._relieve(due)
             except (CriError, OSError) as error:
                 log.error("Eviction manager: failed to get statistics", err=error)
-            await cluster_time.sleep(PERIOD_S)
+            if not evicted:
+                with contextlib.suppress(TimeoutError):
+                    async with cluster_time.timeout(PERIOD_S):
+                        await self._wake.wait()
+                continue
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(CLEANUP_TIMEOUT_S):
+                    await self._agent.workers.wait_finished([pod_spec.uid(pod) for pod in evicted])
 
-    def _active(self) -> list[Pod]:
-        return [p for p in self._pods.pods() if not self._agent.workers.is_terminating(pod_spec.uid(p)) and not pod_spec.is_critical(p)]
+    def _candidates(self) -> list[Pod]:
+        workers = self._agent.workers
+        running = [pod for pod in self._pods.pods() if workers.knows(pod_spec.uid(pod)) and not workers.is_terminating(pod_spec.uid(pod))]
+        return [pod for pod in running if not pod_spec.is_critical(pod)]
 
     # For the node's sake
 
-    async def _look(self) -> None:
-        signals = machine.signals(self._config.root_dir)
-        met = eviction.thresholds_met(self._config.evictions, signals, self._met_since)
-        pressure, now = self._node.pressure, self._clock.monotonic()
+    def _observe(self) -> list[eviction.Threshold]:
+        """Update the node's conditions, and return the thresholds that call for an eviction now, the most urgent first."""
+        met = eviction.thresholds_met(self._config.evictions, machine.signals(self._config.root_dir), self._met_since)
+        now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}
-        before = {c for c in eviction.RESOURCE_OF if pressure.has(c, now)}
-        pressure.observe(met, now)
-        if before != {c for c in eviction.RESOURCE_OF if pressure.has(c, now)}:
+        before = self._node.pressure.conditions(now)
+        self._node.pressure.observe(met, now)
+        if before != self._node.pressure.conditions(now):
             log.warning("Eviction manager: thresholds were met", signals=",".join(one.signal for one in met))
             self._node.changed.set()
-        due = [one for one in met if one.signal == MEMORY and now - self._met_since[one] >= (one.grace_s or 0.0)]
-        if due:
-            # A hard threshold comes first: it leaves the pod no time.
-            await self._evict_for_memory(min(due, key=lambda one: one.grace_s is not None), signals[MEMORY])
+        evicting = [threshold for threshold in met if threshold.evicts]
+        self._node.evicting.observe(evicting, now)
+        due = [one for one in evicting if now - self._met_since[one] >= (one.grace_s or 0.0)]
+        # Memory comes first, and then hard thresholds, which leave the pod no time.
+        return sorted(due, key=lambda one: (one.resource != "memory", one.grace_s is not None))
 
-    async def _evict_for_memory(self, threshold: eviction.Threshold, memory: eviction.Signal) -> None:
-        usage: dict[str, dict[str, int]] = {}
-        for stats in await self._cri.container_stats():
-            uid, name = _owner(stats)
-            usage.setdefault(uid, {})[name] = stats.memory.working_set_bytes.value
-        totals = {uid: sum(of_pod.values()) for uid, of_pod in usage.items()}
-        active = [pod for pod in self._active() if totals.get(pod_spec.uid(pod))]
-        for pod in eviction.rank_for_memory(active, totals)[:1]:
-            text = eviction.message(threshold, memory.available, pod, usage[pod_spec.uid(pod)])
-            soft_grace_s = min(self._config.eviction_grace_s_max, pod_spec.grace_period_s(pod))
-            grace_s = IMMEDIATE_GRACE_S if threshold.grace_s is None else soft_grace_s
-            self._agent.evict(pod, threshold.signal, Termination(grace_s=grace_s, reason=(eviction.EVICTED, text), is_disruption=True))
+    async def _relieve(self, due: list[eviction.Threshold]) -> list[Pod]:
+        """Free the resource of the first threshold, and return the pod that was evicted for it, if one was."""
+        if not due:
+            return []
+        threshold = due[0]
+        resource = threshold.resource
+        self._recorder.node(WARNING, "EvictionThresholdMet", f"Attempting to reclaim {resource}")
+        if eviction.CONDITION_OF[threshold.signal] == "DiskPressure":
+            await self._free_images()
+        signals = machine.signals(self._config.root_dir)
+        if not eviction.thresholds_met([threshold], signals, [threshold]):
+            return []
+        usage = await self._usage.of(self._candidates(), resource)
+        ranked = eviction.rank(self._candidates(), resource, {uid: use.total for uid, use in usage.items()})
+        if not ranked:
+            return []
+        pod = ranked[0]
+        containers = usage.get(pod_spec.uid(pod), eviction.Use(0)).containers
+        signal = signals[threshold.signal]
+        text = eviction.message(threshold, signal.available, pod, containers, signal.capacity)
+        grace_s = IMMEDIATE_GRACE_S
+        if threshold.grace_s is not None:
+            grace_s = min(self._config.eviction_grace_s_max, pod_spec.grace_period_s(pod))
+        termination = Termination(grace_s=grace_s, reason=(eviction.EVICTED, text), is_disruption=True)
+        self._agent.evict(pod, threshold.signal, termination, eviction.annotations(pod, resource, containers))
+        return [pod]
 
     # For its own excess
 
-    async def _evict_writers(self) -> bool:
-        """Evict pods that use more local storage than their limits; answers whether there were any. Only pods with such a limit are measured."""
-        limited = [pod for pod in self._active() if local_storage.is_limited(pod)]
-        if not limited:
-            return False
-        written: dict[str, dict[str, int]] = {}
-        for stats in await self._cri.container_stats():
-            uid, name = _owner(stats)
-            of_pod = written.setdefault(uid, {})
-            of_pod[name] = of_pod.get(name, 0) + stats.writable_layer.used_bytes.value
-        evicted = False
+    async def _evict_writers(self) -> list[Pod]:
+        """Evict the pods that use more local storage than their limits, and return them. Only pods with such a limit are measured."""
+        limited = [pod for pod in self._candidates() if local_storage.is_limited(pod)]
+        if not limited or not self._config.limits_local_storage:
+            return []
+        written = await self._usage.of_containers(limited, local_storage.STORAGE)
+        evicted = []
         for pod in limited:
-            uid = pod_spec.uid(pod)
-            containers = {name: used + self._logs_of(uid, name) for name, used in written.get(uid, {}).items()}
-            signal, reason = local_storage.exceeded(pod, await self._volumes_of(pod), containers)
+            volumes = {name: usage.used for name, usage in (await self._volumes_of(pod)).items()}
+            signal, reason = local_storage.exceeded(pod, volumes, written.get(pod_spec.uid(pod), {}))
             if signal:
                 log.warning("Eviction manager: pod exceeded its local storage", pod=pod_spec.key(pod), reason=reason)
                 self._agent.evict(pod, signal, Termination(grace_s=IMMEDIATE_GRACE_S, reason=(eviction.EVICTED, reason)))
-                evicted = True
+                evicted.append(pod)
         return evicted
-
-    def _logs_of(self, uid: str, name: str) -> int:
-        runtime = self._agent.runtime_of(uid)
-        total = 0
-        for container in runtime.attempts(name) if runtime is not None else ():
-            try:
-                total += os.stat(container.log_path).st_size
-            except OSError:
-                continue  # rotated away, or none
-        return total
-
-
-def _owner(stats: api_pb2.ContainerStats) -> tuple[str, str]:
-    labels: Any = stats.attributes.labels
-    return labels.get("io.kubernetes.pod.uid", ""), labels.get("io.kubernetes.container.name", "")

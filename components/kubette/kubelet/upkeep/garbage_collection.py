@@ -35,8 +35,16 @@ class GarbageCollector:
             except CriError as error:
                 log.error("Image garbage collection failed", err=error)
 
-    async def _collect(self) -> None:
-        now = self._clock.monotonic()
+    async def free_all(self) -> None:
+        """Remove every unused image that is old enough, because the node is under disk pressure."""
+        try:
+            for image in await self._unused(self._clock.monotonic()):
+                await self._remove(image)
+        except CriError as error:
+            log.error("Failed to remove unused images", err=error)
+
+    async def _unused(self, now: float) -> list[api_pb2.Image]:
+        """The images that may be removed, least recently used first."""
         images, containers = await asyncio.gather(self._cri.images(), self._cri.list_containers())
         used = {c.image_ref for c in containers} | {c.image_id for c in containers} | {c.image.image for c in containers}
         unused = []
@@ -51,6 +59,11 @@ class GarbageCollector:
             for gone in table.keys() - present:
                 del table[gone]
         unused.sort(key=lambda image: self._last_used.get(image.id, self._first_seen[image.id]))
+        return unused
+
+    async def _collect(self) -> None:
+        now = self._clock.monotonic()
+        unused = await self._unused(now)
         if self._config.image_maximum_age_s:
             for image in [i for i in unused if now - self._last_used.get(i.id, self._first_seen[i.id]) > self._config.image_maximum_age_s]:
                 await self._remove(image)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from kubette.kubelet.volumes import ownership
 from kubette.kubelet.volumes.file import File
+from kubette.stdx import id_maps
 
 DATA, NEW_DATA = "..data", "..data_tmp"
 PATH_BYTES_MAX = 4096
@@ -22,8 +23,7 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
     for path in payload:
         if not path or path.startswith(("/", "..")) or ".." in path.split("/") or len(path) > PATH_BYTES_MAX:
             raise ValueError(f"invalid path {path!r}: must not be absolute, contain or begin with '..'")
-    if group is not None:
-        payload = {path: File(file.content, file.mode | 0o040) for path, file in payload.items()}
+    payload = {path: _as_stored(file, group) for path, file in payload.items()}
     directory.mkdir(parents=True, exist_ok=True)
     link = directory / DATA
     old = os.readlink(link) if link.is_symlink() else ""
@@ -36,9 +36,13 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
         target = fresh / path
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_bytes(file.content)
+        if file.owner is not None:
+            os.chown(target, file.owner, -1)
         ownership.give_to_group(target, group)
         os.chmod(target, file.mode)
-    os.chmod(fresh, 0o755)
+    for inner, _, _ in os.walk(fresh):
+        ownership.give_to_group(Path(inner), group)
+        os.chmod(inner, 0o755 if group is None else 0o2755)
     temporary = directory / NEW_DATA
     temporary.unlink(missing_ok=True)
     temporary.symlink_to(stamp)
@@ -47,15 +51,23 @@ def write(directory: Path, payload: Mapping[str, File], group: int | None = None
     wanted = {path.split("/")[0] for path in payload}
     for name in wanted:
         visible = directory / name
-        if not visible.is_symlink():
+        if not os.path.lexists(visible):
             visible.symlink_to(f"{DATA}/{name}")
     for entry in os.listdir(directory):
-        if not entry.startswith("..") and entry not in wanted:
+        # What is no link is the mount point of another volume.
+        if not entry.startswith("..") and entry not in wanted and (directory / entry).is_symlink():
             (directory / entry).unlink(missing_ok=True)
     for entry in os.listdir(directory):
         if entry.startswith("..") and entry not in (DATA, stamp):
             shutil.rmtree(directory / entry, ignore_errors=True)
     return True
+
+
+def _as_stored(file: File, group: int | None) -> File:
+    """The file as `_read` will find it."""
+    owner = None if file.owner is None else id_maps.nearest(file.owner)
+    mode = file.mode if group is None else file.mode | 0o440
+    return File(file.content, mode, None if owner == os.geteuid() else owner)
 
 
 def _read(directory: Path) -> dict[str, File]:
@@ -64,7 +76,9 @@ def _read(directory: Path) -> dict[str, File]:
         for name in names:
             path = Path(root) / name
             try:
-                found[str(path.relative_to(directory))] = File(path.read_bytes(), path.stat().st_mode & 0o777)
+                status = path.stat()
+                owner = None if status.st_uid == os.geteuid() else status.st_uid
+                found[str(path.relative_to(directory))] = File(path.read_bytes(), status.st_mode & 0o777, owner)
             except OSError:
                 return {}
     return found

@@ -14,9 +14,11 @@ def memory_size(pod: Object, source: Object, allocatable: int) -> int:
     limits = [((c.get("resources") or {}).get("limits") or {}).get("memory") for c in pod_spec.containers(pod)]
     if limits and all(limits):
         sizes.append(sum(quantity.parse(limit).value for limit in limits))
+    if of_pod := ((pod["spec"].get("resources") or {}).get("limits") or {}).get("memory"):
+        sizes.append(quantity.parse(of_pod).value)
     if limit := limit_of(source):
         sizes.append(limit)
-    return min(size for size in sizes if size > 0)
+    return min((size for size in sizes if size > 0), default=0)
 
 
 def limit_of(source: Object) -> int:

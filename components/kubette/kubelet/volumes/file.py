@@ -9,3 +9,4 @@ class File:
 
     content: bytes
     mode: int = 0o644
+    owner: int | None = None  # None is the kubelet's own user.

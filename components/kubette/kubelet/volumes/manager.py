@@ -7,18 +7,20 @@ import asyncio
 import contextlib
 import os
 import shutil
+import stat
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import quantity
+from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.start_error import StartError
-from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, ownership, payloads, persistent, stats, usage
+from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, nested, ownership, payloads, persistent, stats, usage
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
 from kubette.kubelet.volumes.payloads import VolumeError
@@ -34,7 +36,7 @@ log = logs.logger(__name__)
 # The folder of each kind that has files of its own.
 PLUGIN = {kind: PLUGINS[kind].replace("/", "~") for kind in ("emptyDir", *persistent.READ_ONLY)}
 STATS_PERIOD_S = 60.0  # upstream's volumeStatsAggPeriod
-IN_MEMORY = ("secret", "projected")  # credentials stay off the disk
+IN_MEMORY = ("secret", "projected", "downwardAPI")
 
 
 class VolumeManager:
@@ -53,12 +55,16 @@ class VolumeManager:
         self._tokens, self._object_of, self._claims, self._node = tokens, object_of, claims, node
         # The claims that each pod has begun to use, with the volume's folder: by pod, then by the volume's name in it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
+        self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
         self._stats: dict[str, tuple[float, list[Object]]] = {}
         self._measures = VolumeMeasures(registry, SYSTEM_CLOCK.monotonic, self.claim_in_use)
 
     async def set_up(self, pod: Object) -> tuple[dict[str, Path], list[str]]:
-        """Volume name -> path, and what to say of those that failed."""
-        paths: dict[str, Path] = {}
+        """Volume name -> path, and what to say of those that failed.
+
+        A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was deleted.
+        """
+        paths = self._paths.setdefault(pod_spec.uid(pod), {})
         failures: list[str] = []
         for volume in pod["spec"].get("volumes") or []:
             try:
@@ -66,10 +72,10 @@ class VolumeManager:
                     paths[volume["name"]] = await self._set_up(pod, volume)
             except VolumeError as error:
                 failures.append(error.described(volume["name"]))
-            except (StartError, OSError, ValueError) as error:
+            except (StartError, TransportError, OSError, ValueError) as error:
                 text = error.message if isinstance(error, StartError) else str(error)
                 failures.append(VolumeError(text).described(volume["name"]))
-        return paths, failures
+        return dict(paths), failures
 
     async def _set_up(self, pod: Object, volume: Object) -> Path:
         name = str(volume["name"])
@@ -87,10 +93,14 @@ class VolumeManager:
         objects = {(k, n): await self._object_of(pod, k, n) for k, n in sorted(payloads.references(volume))}
         token_of = {source["path"]: await self._tokens.token(pod, source) for source in payloads.tokens(volume)}
         payload = payloads.files(pod, volume, objects, token_of, self._node.allocatable())
-        path.mkdir(parents=True, exist_ok=True)
-        if kind in IN_MEMORY and not mounts.is_mount_point(path):
-            # Not there yet, or lost in a reboot of the machine.
-            mounts.mount_tmpfs(path, "mode=0755")
+        if not (path / atomic_writer.DATA).is_symlink():
+            # The volume is new, or its memory was lost in a reboot of the machine.
+            path.mkdir(parents=True, exist_ok=True)
+            if kind in IN_MEMORY and not mounts.is_mount_point(path):
+                mounts.mount_tmpfs(path, self._tmpfs_options(pod, {}))
+            self._open_to_pod(pod, path)
+        for mount_point in nested.mount_points(pod, name):
+            (path / mount_point).mkdir(mode=0o755, parents=True, exist_ok=True)
         await asyncio.to_thread(atomic_writer.write, path, payload, self._group(pod))
         return path
 
@@ -135,16 +145,22 @@ class VolumeManager:
             return
         path.mkdir(parents=True, exist_ok=True)
         if in_memory:
-            size = empty_dir.memory_size(pod, source, quantity.parse(self._node.allocatable().get("memory") or "0").value)
-            if not mounts.mount_tmpfs(path, f"mode=0777,size={size}"):
+            if not mounts.mount_tmpfs(path, self._tmpfs_options(pod, source)):
                 log.warning("May not mount a tmpfs, the volume is on disk", path=str(path))
         elif str(source.get("medium") or "").startswith("HugePages"):
             raise VolumeError("hugepages are not available on this node")
-        os.chmod(path, 0o777)
+        self._open_to_pod(pod, path)
+
+    def _tmpfs_options(self, pod: Object, source: Object) -> str:
+        allocatable = quantity.parse(self._node.allocatable().get("memory") or "0").value
+        return f"size={empty_dir.memory_size(pod, source, allocatable)}"
+
+    def _open_to_pod(self, pod: Object, path: Path) -> None:
+        """Set the mode and group of a volume's root. A tmpfs keeps its sticky bit."""
+        mode = 0o777 | (path.stat().st_mode & stat.S_ISVTX)
         group = self._group(pod)
-        if group is not None:
-            ownership.give_to_group(path, group)
-            os.chmod(path, 0o2777)
+        ownership.give_to_group(path, group)
+        os.chmod(path, mode if group is None else mode | stat.S_ISGID)
 
     # Measuring
 
@@ -192,6 +208,7 @@ class VolumeManager:
     async def tear_down(self, uid: str) -> None:
         """Remove everything of a pod that has ended."""
         self._in_use.pop(uid, None)
+        self._paths.pop(uid, None)
         self._stats.pop(uid, None)
         self._measures.gone(uid)
         await asyncio.to_thread(self._remove, self._root / uid)

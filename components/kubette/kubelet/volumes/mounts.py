@@ -5,7 +5,6 @@ import errno
 import os
 from pathlib import Path
 
-MS_NOSUID, MS_NODEV = 0x2, 0x4
 MNT_DETACH = 0x2
 
 
@@ -16,7 +15,7 @@ def is_mount_point(path: Path) -> bool:
 def mount_tmpfs(path: Path, options: str) -> bool:
     """Mount a tmpfs; False where this user may not (an unprivileged test run). Raises OSError for anything else."""
     libc = ctypes.CDLL(None, use_errno=True)
-    if libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()) == 0:
+    if libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", 0, options.encode()) == 0:
         return True
     code = ctypes.get_errno()
     if code in (errno.EPERM, errno.EACCES):

@@ -56,7 +56,7 @@ def files(pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, 
         if kind not in volume:
             continue
         source = volume[kind] or {}
-        mode = int(source.get("defaultMode") or DEFAULT_MODE)
+        mode = _mode(source.get("defaultMode"), DEFAULT_MODE)
         if kind == "projected":
             for part in source.get("sources") or []:
                 payload.update(_part(pod, part, mode, objects, token_of, allocatable))
@@ -78,8 +78,25 @@ def _part(pod: Object, part: Object, mode: int, objects: Objects, token_of: Mapp
         return _downward(pod, part["downwardAPI"] or {}, mode, allocatable)
     if "serviceAccountToken" in part:
         path = part["serviceAccountToken"]["path"]
-        return {path: File(token_of[path].encode(), mode)}
+        owner = _common_user(pod)
+        has_group = (pod["spec"].get("securityContext") or {}).get("fsGroup") is not None
+        # A token is readable by everybody only if there is no other way to let the containers read it.
+        return {path: File(token_of[path].encode(), 0o600 if has_group or owner is not None else mode, owner)}
     raise VolumeError(f"unsupported projected volume source: {', '.join(sorted(part))}")
+
+
+def _mode(given: int | None, default: int) -> int:
+    return default if given is None else int(given)
+
+
+def _common_user(pod: Object) -> int | None:
+    """The `runAsUser` of all the pod's containers, or None if they differ or one has none."""
+    of_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
+    users = set()
+    for container in pod_spec.all_containers(pod):
+        own = (container.get("securityContext") or {}).get("runAsUser")
+        users.add(of_pod if own is None else own)
+    return users.pop() if len(users) == 1 else None
 
 
 def _keys(kind: str, name: str, source: Object, found: Object | None, mode: int) -> dict[str, File]:
@@ -105,7 +122,7 @@ def _keys(kind: str, name: str, source: Object, found: Object | None, mode: int)
             noun = "config" if kind == "configmaps" else "secret"
             prefix = "configmap " if kind == "configmaps" else ""
             raise VolumeError(f"{prefix}references non-existent {noun} key: {item['key']}")
-        payload[item["path"]] = File(data[item["key"]], int(item.get("mode") or mode))
+        payload[item["path"]] = File(data[item["key"]], _mode(item.get("mode"), mode))
     return payload
 
 
@@ -120,5 +137,5 @@ def _downward(pod: Object, source: Object, mode: int, allocatable: Mapping[str, 
                 text = environment.resource_value(pod, container, item["resourceFieldRef"], allocatable)
         except environment.InvalidEnvironment as error:
             raise VolumeError(str(error)) from error
-        payload[item["path"]] = File(text.encode(), int(item.get("mode") or mode))
+        payload[item["path"]] = File(text.encode(), _mode(item.get("mode"), mode))
     return payload

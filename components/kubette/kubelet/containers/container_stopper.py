@@ -1,0 +1,101 @@
+"""Stops containers: the preStop hook, the order of sidecars and the grace period (kuberuntime's killContainer).
+
+All containers of a pod share one grace period, and all preStop hooks begin at once. A sidecar then waits for the
+regular containers and for the sidecars after it, but no longer than the grace period lasts.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from typing import Any
+
+from kubette.component_base import logs
+from kubette.kubelet.containers import container_config, lifecycle_hooks
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.cri.runtime_state import Container, ContainerState
+from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.decisions.pod_actions import Kill
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
+from kubette.stdx import tasks
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+MINIMUM_GRACE_S = 2  # However long its hook took, a container has this long between SIGTERM and SIGKILL.
+_PROBE_FIELDS = {"LivenessProbe": "livenessProbe", "StartupProbe": "startupProbe"}
+
+
+class ContainerStopper:
+    """`pod` is None for the containers of a pod that no source knows. Their annotations then stand in for its spec."""
+
+    def __init__(self, cri: CriClient, recorder: EventRecorder, clock: Clock) -> None:
+        self._cri = cri
+        self._recorder = recorder
+        self._clock = clock
+
+    async def stop_all(self, pod: Pod | None, running: Sequence[Container], grace_s: int | None) -> None:
+        """Stop the containers of one pod. `grace_s` overrides the pod's own period. Raises CriError."""
+        stopped = {container.id: asyncio.Event() for container in running}
+
+        async def stop_in_turn(container: Container) -> None:
+            names = pod_actions.stopped_before(pod, container.name) if pod is not None else set()
+            before = [stopped[other.id] for other in running if other.name in names]
+            await self.stop(pod, Kill(container, f"Stopping container {container.name}"), grace_s, before)
+            stopped[container.id].set()
+
+        await tasks.together(map(stop_in_turn, running))
+
+    async def stop(self, pod: Pod | None, kill: Kill, grace_s: int | None = None, after: Sequence[asyncio.Event] = ()) -> None:
+        """Stop one container. It gets its signal when the events `after` are set. Raises CriError."""
+        container = kill.container
+        spec = pod_spec.find_container(pod, container.name) if pod is not None else None
+        if spec is None:
+            spec = container_config.restore_container(container)
+        if grace_s is None:
+            grace_s = _grace_s(pod, kill, spec)
+        if pod is not None:
+            self._recorder.pod(pod, NORMAL, "Killing", kill.message, container.name)
+        began = self._clock.monotonic()
+        if grace_s > 0:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(grace_s):
+                    await self._pre_stop(pod, spec, container)
+                    for event in after:
+                        await event.wait()
+        left_s = max(grace_s - int(self._clock.monotonic() - began), MINIMUM_GRACE_S)
+        log.v(2, "Killing container with a grace period", pod=pod_spec.key(pod) if pod else "", container=container.name, gracePeriod=left_s)
+        try:
+            await self._cri.stop_container(container.id, left_s)
+        except CriError as error:
+            if error.code != "NotFound":
+                raise
+
+    async def _pre_stop(self, pod: Pod | None, spec: dict[str, Any], container: Container) -> None:
+        hook = (spec.get("lifecycle") or {}).get("preStop")
+        if not hook or container.state is not ContainerState.RUNNING:
+            return
+        known = pod or {"metadata": {"name": ""}}
+        ip = (known.get("status") or {}).get("podIP") or ""
+        try:
+            fallback = await lifecycle_hooks.run(self._cri, container.id, known, spec, hook, ip)
+        except lifecycle_hooks.HookError as error:
+            log.error("PreStop hook failed", err=error, container=container.name)
+            if pod is not None:
+                self._recorder.pod(pod, WARNING, "FailedPreStopHook", "PreStopHook failed", container.name)
+            return
+        if fallback and pod is not None:
+            self._recorder.pod(pod, WARNING, "LifecycleHTTPFallback", fallback)
+
+
+def _grace_s(pod: Pod | None, kill: Kill, spec: dict[str, Any]) -> int:
+    probe = spec.get(_PROBE_FIELDS.get(kill.reason, "")) or {}
+    if probe.get("terminationGracePeriodSeconds") is not None:
+        return int(probe["terminationGracePeriodSeconds"])
+    if pod is not None:
+        return pod_spec.grace_period_s(pod)
+    for name in ("deletionGracePeriod", "terminationGracePeriod"):
+        if value := kill.container.annotations.get(f"io.kubernetes.pod.{name}"):
+            return int(value)
+    return MINIMUM_GRACE_S

@@ -1,0 +1,47 @@
+"""Pure: which kernel parameters a pod may set (kubelet/sysctl)."""
+
+from collections.abc import Collection
+
+from kubette.kubelet.pods import pod_spec
+
+# These are namespaced, and setting them does no harm to other pods.
+SAFE = frozenset(
+    [
+        "kernel.shm_rmid_forced",
+        "net.ipv4.ip_local_port_range",
+        "net.ipv4.tcp_syncookies",
+        "net.ipv4.ping_group_range",
+        "net.ipv4.ip_unprivileged_port_start",
+        "net.ipv4.ip_local_reserved_ports",
+        "net.ipv4.tcp_keepalive_time",
+        "net.ipv4.tcp_fin_timeout",
+        "net.ipv4.tcp_keepalive_intvl",
+        "net.ipv4.tcp_keepalive_probes",
+        "net.ipv4.tcp_rmem",
+        "net.ipv4.tcp_wmem",
+    ]
+)
+_IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
+
+
+def dotted(name: str) -> str:
+    """The name with dots as separators. If its first separator is a slash, dots and slashes change places, as sysctl.d(5) has it."""
+    is_path = "/" in name.partition(".")[0]
+    return name.translate(str.maketrans("./", "/.")) if is_path else name
+
+
+def refusal(pod: pod_spec.Pod, unsafe: Collection[str]) -> str:
+    """Why the pod may not have its sysctls, or nothing. `unsafe` are the patterns that the node's configuration allows."""
+    for entry in (pod["spec"].get("securityContext") or {}).get("sysctls") or []:
+        name = dotted(entry["name"])
+        if name not in SAFE and not any(_matches(name, dotted(pattern)) for pattern in unsafe):
+            return f'"{name}" not allowlisted'
+        if pod_spec.host_network(pod) and name.startswith("net."):
+            return f'"{name}" not allowed with host Net enabled'
+        if pod["spec"].get("hostIPC") and name.startswith(_IPC):
+            return f'"{name}" not allowed with host IPC enabled'
+    return ""
+
+
+def _matches(name: str, pattern: str) -> bool:
+    return name.startswith(pattern[:-1]) if pattern.endswith("*") else name == pattern

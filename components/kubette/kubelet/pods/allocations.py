@@ -1,0 +1,107 @@
+"""The resources that each admitted pod holds, and the resizes that wait or are under way (kubelet/allocation).
+
+`decisions/resize.py` explains the words and makes the decisions.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
+
+from kubette.component_base import logs
+from kubette.kubelet.decisions import resize
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
+
+log = logs.logger(__name__)
+
+
+@dataclass(slots=True)
+class Allocation:
+    """Only the resources of the two pods count."""
+
+    allocated: Pod
+    actuated: Pod
+    progress: resize.Progress | None = None
+    pending: tuple[str, str] | None = None  # The reason and message of a resize that waits.
+
+
+class Allocations:
+    def __init__(self, recorder: EventRecorder) -> None:
+        self._recorder = recorder
+        self._by_uid: dict[str, Allocation] = {}
+        self._waiting: dict[str, Pod] = {}  # The pods whose spec differs from their allocation, longest waiting first.
+
+    def admit(self, pod: Pod) -> None:
+        """Begin with what the pod's status shows, because an earlier kubelet may have run it."""
+        allocation = Allocation(resize.allocated(pod), resize.actuated(pod))
+        if resize.differs(allocation.allocated, allocation.actuated):
+            allocation.progress = resize.Progress(_generation(pod))
+        self._by_uid[pod_spec.uid(pod)] = allocation
+
+    def release(self, uid: str) -> None:
+        self._by_uid.pop(uid, None)
+        self._waiting.pop(uid, None)
+
+    def get(self, uid: str) -> Allocation | None:
+        return self._by_uid.get(uid)
+
+    def applied(self, pod: Pod) -> Pod:
+        """The pod with the resources that are allocated to it."""
+        allocation = self._by_uid.get(pod_spec.uid(pod))
+        return pod if allocation is None else resize.with_resources(pod, allocation.allocated)
+
+    def desire(self, pod: Pod) -> None:
+        """Note the pod's newest spec. `retry` then decides whether it gets it."""
+        uid = pod_spec.uid(pod)
+        allocation = self._by_uid.get(uid)
+        if allocation is None:
+            return
+        if resize.differs(pod, allocation.allocated) and not pod_spec.is_deleted(pod):
+            self._waiting[uid] = pod
+        else:
+            self._waiting.pop(uid, None)
+            allocation.pending = None
+
+    def retry(self, active: Callable[[], Iterable[Pod]], allocatable: Callable[[], Mapping[str, str]]) -> list[str]:
+        """Allocate the waiting resizes that fit, and return the uids of the pods for which something changed."""
+        changed = []
+        for pod in sorted(self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod))):
+            uid = pod_spec.uid(pod)
+            allocation = self._by_uid[uid]
+            plan = resize.plan(pod, active, allocatable(), allocation.allocated)
+            if plan.pending is None:
+                log.v(2, "Pod resize was allocated", pod=pod_spec.key(pod), containers=",".join(change.container for change in plan.changes))
+                del self._waiting[uid]
+                allocation.allocated = pod
+                allocation.progress = resize.Progress(_generation(pod))
+                self._recorder.pod(pod, NORMAL, "ResizeStarted", resize.event_text("started", pod, _generation(pod)))
+            elif plan.pending == allocation.pending:
+                continue
+            else:
+                reason, message = plan.pending
+                self._recorder.pod(pod, WARNING, f"Resize{reason}", resize.event_text(reason, pod, _generation(pod), message))
+            allocation.pending = plan.pending
+            changed.append(uid)
+        return changed
+
+    def actuated(self, pod: Pod, containers: Collection[str] | None = None) -> None:
+        """Note that these containers have the resources of `pod` now. Without names, the whole pod has them."""
+        allocation = self._by_uid[pod_spec.uid(pod)]
+        allocation.actuated = resize.with_resources(allocation.actuated, pod, containers)
+        # Another resize may have been allocated meanwhile.
+        if containers is None and allocation.progress is not None and not resize.differs(allocation.actuated, allocation.allocated):
+            self._recorder.pod(pod, NORMAL, "ResizeCompleted", resize.event_text("completed", pod, allocation.progress.generation))
+            allocation.progress = None
+
+    def failed(self, pod: Pod, error: str) -> None:
+        """Note why the resources of `pod` could not be actuated."""
+        allocation = self._by_uid[pod_spec.uid(pod)]
+        progress = allocation.progress
+        if progress is None or progress.error == error or resize.differs(pod, allocation.allocated):
+            return
+        allocation.progress = resize.Progress(progress.generation, error)
+        self._recorder.pod(pod, WARNING, "ResizeError", resize.event_text("error", pod, progress.generation, error))
+
+
+def _generation(pod: Pod) -> int:
+    return int(pod["metadata"].get("generation") or 0)

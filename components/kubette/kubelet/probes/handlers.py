@@ -1,0 +1,101 @@
+"""One attempt of a probe, by each of its four handlers (pkg/probe). A handler raises only when the probing itself is impossible."""
+
+import asyncio
+import ssl
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.apimachinery import go_values
+from kubette.component_base.flags import format_duration
+from kubette.component_base.health_line import HealthLine
+from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.decisions import environment
+from kubette.kubelet.decisions.probe_state import Result
+from kubette.kubelet.probes import http_probe
+
+OUTPUT_BYTES_MAX = 10 * 1024
+_SERVING_STATES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """`message` says why the probe failed. With a success it is a warning."""
+
+    result: Result
+    message: str = ""
+
+
+SUCCESS = Outcome(Result.SUCCESS)
+
+
+async def execute(cri: CriClient, container_id: str, container: dict[str, Any], command: list[str], timeout_s: float) -> Outcome:
+    """Run the command in the container. Only variables with a literal value are expanded in it. Raises CriError."""
+    literals = {entry["name"]: str(entry.get("value") or "") for entry in container.get("env") or ()}
+    words = [environment.expand(word, literals.get) for word in command]
+    try:
+        code, output = await cri.exec_sync(container_id, words, timeout_s)
+    except CriError as error:
+        if error.code != "DeadlineExceeded":
+            raise
+        return Outcome(Result.FAILURE, f"command timed out: {go_values.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}")
+    return SUCCESS if code == 0 else Outcome(Result.FAILURE, output[:OUTPUT_BYTES_MAX].decode(errors="replace"))
+
+
+async def http(request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None) -> Outcome:
+    try:
+        async with asyncio.timeout(timeout_s):
+            status, _, body = await http_probe.get(request, context, kept)
+    except TimeoutError:
+        cause = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
+    except OSError as error:
+        cause = http_probe.described(error, request.address)
+    except http_probe.ProbeError as error:
+        cause = str(error)
+    else:
+        if 200 <= status < 300:
+            return SUCCESS
+        if 300 <= status < 400:
+            return Outcome(Result.SUCCESS, f"Probe terminated redirects, Response body: {body.decode(errors='replace')}")
+        return Outcome(Result.FAILURE, f"HTTP probe failed with statuscode: {status}")
+    return Outcome(Result.FAILURE, f'Get "{request.url}": {cause}')
+
+
+async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
+    address = http_probe.joined(host, port)
+    try:
+        async with asyncio.timeout(timeout_s):
+            _, writer = await asyncio.open_connection(host, port)
+    except TimeoutError:
+        return Outcome(Result.FAILURE, f"dial tcp {address}: i/o timeout")
+    except OSError as error:
+        return Outcome(Result.FAILURE, http_probe.described(error, address))
+    writer.close()
+    return SUCCESS
+
+
+async def grpc_health(action: dict[str, Any], ip: str, timeout_s: float) -> Outcome:
+    """Call grpc.health.v1.Health/Check. Its request and response have the wire format of two well-known wrapper messages."""
+    import grpc
+    from google.protobuf import wrappers_pb2
+
+    request = wrappers_pb2.StringValue(value=action.get("service") or "").SerializeToString()
+    address = http_probe.joined(ip, int(action["port"]))
+    timeout = format_duration(timeout_s)
+    async with grpc.aio.insecure_channel(address, options=[("grpc.enable_http_proxy", 0)]) as channel:
+        check = channel.unary_unary("/grpc.health.v1.Health/Check", response_deserializer=wrappers_pb2.Int32Value.FromString)
+        try:
+            response = await check(request, timeout=timeout_s)
+        except grpc.aio.AioRpcError as error:
+            code = error.code()
+            if code is grpc.StatusCode.UNIMPLEMENTED:
+                text = f"error: this server does not implement the grpc health protocol (grpc.health.v1.Health): {error.details()}"
+            elif channel.get_state() is not grpc.ChannelConnectivity.READY:
+                text = f'timeout: failed to connect service "{address}" within {timeout}: context deadline exceeded'
+            elif code is grpc.StatusCode.DEADLINE_EXCEEDED:
+                text = f"timeout: health rpc did not complete within {timeout}"
+            else:
+                name = code.name.title().replace("_", "")
+                text = f"error: health rpc probe failed: rpc error: code = {name} desc = {error.details()}"
+            return Outcome(Result.FAILURE, text)
+    state = _SERVING_STATES.get(response.value, str(response.value))
+    return SUCCESS if state == "SERVING" else Outcome(Result.FAILURE, f'service unhealthy (responded with "{state}")')

@@ -1,0 +1,56 @@
+"""The metrics of /metrics/probes. A pod's series go when the pod goes."""
+
+from dataclasses import dataclass
+
+from kubette.component_base.metrics import Counter, Histogram
+from kubette.kubelet.decisions.probe_state import Kind, Result
+from kubette.kubelet.pods import pod_spec
+
+
+@dataclass(frozen=True, slots=True)
+class _OfPod:
+    results: Counter
+    durations: Histogram
+
+
+def _empty() -> _OfPod:
+    results = Counter(
+        "prober_probe_total",
+        "[BETA] Cumulative number of a liveness, readiness or startup probe for a container by result.",
+        ("container", "namespace", "pod", "pod_uid", "probe_type", "result"),
+    )
+    durations = Histogram(
+        "prober_probe_duration_seconds",
+        "[ALPHA] Duration in seconds for a probe response.",
+        ("container", "namespace", "pod", "probe_type"),
+    )
+    return _OfPod(results, durations)
+
+
+class ProbeMeasures:
+    def __init__(self) -> None:
+        self._pods: dict[str, _OfPod] = {}
+
+    def probed(self, pod: pod_spec.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
+        uid = pod_spec.uid(pod)
+        if uid not in self._pods:
+            self._pods[uid] = _empty()
+        where = (container, pod_spec.namespace(pod), pod_spec.name(pod))
+        self._pods[uid].results.inc(*where, uid, kind.value, "successful" if result is Result.SUCCESS else "failed")
+        if result is Result.SUCCESS:
+            self._pods[uid].durations.observe(seconds, *where, kind.value)
+
+    def forget(self, uid: str) -> None:
+        self._pods.pop(uid, None)
+
+    def render(self) -> str:
+        durations = [pod.durations for pod in self._pods.values()]
+        results = [pod.results for pod in self._pods.values()]
+        lines = []
+        for metrics in (durations, results):
+            if metrics:
+                first = metrics[0]
+                lines += [f"# HELP {first.name} {first.help}", f"# TYPE {first.name} {first.kind}"]
+            for metric in metrics:
+                lines += metric.render()
+        return "".join(f"{line}\n" for line in lines)
