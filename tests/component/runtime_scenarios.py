@@ -4,6 +4,7 @@ Runs as a unit of that machine: `runtime_scenarios.py RESULTS`. Each scenario is
 """
 
 import contextlib
+import functools
 import json
 import os
 import queue
@@ -81,13 +82,15 @@ class Node:
             return False  # it went out by the connection to a runtime that was killed
         return {c.type: c.status for c in status.conditions}["NetworkReady"]
 
-    def sandbox(self, name: str, options: cri.NamespaceOption = OWN_PID, **more: Any) -> tuple[str, cri.PodSandboxConfig]:
+    def sandbox(
+        self, name: str, options: cri.NamespaceOption = OWN_PID, sysctls: dict[str, str] | None = None, **more: Any
+    ) -> tuple[str, cri.PodSandboxConfig]:
         context = cri.LinuxSandboxSecurityContext(namespace_options=options)
         config = cri.PodSandboxConfig(
             metadata=cri.PodSandboxMetadata(name=name, uid=f"{name}-uid", namespace="default"),
             hostname=name,
             log_directory=f"/var/log/pods/{name}",
-            linux=cri.LinuxPodSandboxConfig(security_context=context),
+            linux=cri.LinuxPodSandboxConfig(security_context=context, sysctls=sysctls),
             **more,
         )
         return self.runtime.RunPodSandbox(cri.RunPodSandboxRequest(config=config)).pod_sandbox_id, config
@@ -219,13 +222,14 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
 
 @scenario
 def what_is_started_for_a_kubelet_that_is_gone_does_not_run_unknown_to_all(node: Node) -> None:
-    """Its calls are cancelled half way when it is restarted. (Should a start be quicker than that, it runs, and the runtime says so.)"""
+    """Its calls are cancelled half way when it is restarted. The start of a container then runs to its end."""
     container = node.create(node.sandbox("forsaken"), "busybox", "sleep", "4711")
     start = node.runtime.StartContainer.future(cri.StartContainerRequest(container_id=container))
     eventually((BUNDLES / container / "config.json").exists)
     start.cancel()
     eventually(lambda: node.status(container).state != cri.CONTAINER_CREATED)
-    eventually(lambda: bool(_processes("sleep 4711")) == (node.status(container).state == cri.CONTAINER_RUNNING))
+    assert node.status(container).state == cri.CONTAINER_RUNNING
+    assert _processes("sleep 4711")
 
     metadata = cri.PodSandboxMetadata(name="unwanted", uid="unwanted-uid", namespace="default")
     before = set(BUNDLES.glob("*/config.json"))
@@ -300,17 +304,100 @@ def security_context_is_applied(node: Node) -> None:
 @scenario
 def a_pod_that_shares_its_process_namespace_has_pause_as_its_init(node: Node) -> None:
     sandbox = node.sandbox("shared", cri.NamespaceOption(pid=cri.POD))
-    assert "/pause" in node.output(node.container(sandbox, "busybox", "cat", "/proc/1/cmdline"))
+    tracer = {"capabilities": cri.Capability(add_capabilities=["SYS_PTRACE", "DAC_READ_SEARCH"])}
+    script = "tr '\\0' ' ' </proc/1/cmdline; ls /proc/1/root/"
+    seen = node.output(node.container(sandbox, "busybox", "sh", "-c", script, security=tracer)).split()
+    assert seen[0] == "/pause"
+    assert "usr" in seen
+    assert "var" not in seen, "the root of pause is the machine's"
+
+
+@scenario
+def a_pod_sets_the_sysctls_of_its_own_namespaces_and_no_others(node: Node) -> None:
+    machines = Path("/proc/sys/kernel/shm_rmid_forced").read_text()
+    sandbox = node.sandbox("tuned", sysctls={"kernel.shm_rmid_forced": "1", "net.ipv4.tcp_keepalive_time": "77"})
+    files = ("/proc/sys/kernel/shm_rmid_forced", "/proc/sys/net/ipv4/tcp_keepalive_time")
+    assert node.output(node.container(sandbox, "busybox", "cat", *files)).split() == ["1", "77"]
+    assert Path("/proc/sys/kernel/shm_rmid_forced").read_text() == machines
+    # No kernel has this setting, so nothing could change if the check were missing.
+    error = refusal(lambda: node.sandbox("too-far", sysctls={"vm.no_such_setting": "1"}))
+    assert 'sysctl "vm.no_such_setting" is not in a separate kernel namespace' in error.details()
+    shared = cri.NamespaceOption(pid=cri.CONTAINER, ipc=cri.NODE)
+    error = refusal(lambda: node.sandbox("host-ipc", shared, {"kernel.shm_rmid_forced": machines.strip()}))
+    assert "is not allowed in the hosts ipc namespace" in error.details()
+
+
+@scenario
+def a_missing_host_path_in_a_system_directory_is_shared_by_the_pods(node: Node) -> None:
+    mounts = [cri.Mount(container_path="/modules", host_path="/lib/no-such/modules")]
+    assert node.run("writes", "sh", "-c", "echo kept >/modules/a", mounts=mounts) == ""
+    assert node.run("reads", "cat", "/modules/a", mounts=mounts) == "kept"
+    assert not Path("/lib/no-such").exists()
+
+
+@scenario
+def an_image_is_a_read_only_volume(node: Node) -> None:
+    def mount(sub_path: str, image: str = "nginx") -> list[cri.Mount]:
+        return [cri.Mount(container_path="/v", image=cri.ImageSpec(image=image), image_sub_path=sub_path, readonly=True)]
+
+    seen = node.run("mounts", "sh", "-c", "ls /v; touch /v/a 2>&1", mounts=mount("usr/share/nginx/html"))
+    assert "index.html" in seen
+    assert "Read-only file system" in seen
+    sandbox = node.sandbox("refused")
+    for mounts, words in (
+        (mount("nowhere"), "no such file or directory"),
+        (mount("etc/passwd"), "only directory subpath is supported"),
+        (mount("", "never-pulled"), 'failed to resolve image "never-pulled"'),
+    ):
+        error = refusal(functools.partial(node.create, sandbox, "busybox", "true", mounts=mounts))
+        assert "ImageVolumeMountFailed" in error.details()
+        assert words in error.details()
+
+
+@scenario
+def a_program_that_the_kernel_refuses_has_started_and_exited(node: Node) -> None:
+    """Users meet this with an image for another architecture, or a script without its interpreter."""
+    program = _volume().host_path + "/garbage"
+    Path(program).write_bytes(b"garbage")
+    os.chmod(program, 0o755)
+    container = node.container(node.sandbox("garbage"), "busybox", "/stop/garbage", mounts=[_volume()])
+    assert node.output(container) == "exec /stop/garbage: exec format error"
+    assert (node.status(container).exit_code, node.status(container).reason) == (255, "Error")
+    idle = node.container(node.sandbox("garbage-exec"), "busybox", "sleep", "1000", mounts=[_volume()])
+    done = node.exec(idle, "/stop/garbage")
+    assert (done.exit_code, done.stderr) == (255, b"exec /stop/garbage: exec format error\n")
+
+
+@scenario
+def dev_environment_and_capabilities_are_as_under_containerd(node: Node) -> None:
+    script = "echo $HOME; stat -fc %T /dev/mqueue; awk '/CapBnd/ {print $2}' /proc/self/status"
+    chosen = cri.Capability(add_capabilities=["ALL", "CHOWN", "CAP_KILL", "FLY"], drop_capabilities=["ALL"])
+    empty_home = [cri.KeyValue(key="HOME", value=b"")]
+    seen = node.run("details", "sh", "-c", script, envs=empty_home, security={"capabilities": chosen})
+    assert seen.split() == ["/root", "mqueue", f"{1:016x}"]
+    assert node.run("privileged", "touch", "/dev/only-mine", security={"privileged": True}) == ""
+    assert not Path("/dev/only-mine").exists()
+
+
+@scenario
+def without_a_device_cgroup_only_a_privileged_container_creates_devices(node: Node) -> None:
+    script = "mknod /dev/mine c 1 5 2>/dev/null && echo created || echo refused"
+    assert node.run("ordinary-mknod", "sh", "-c", script) == "refused"
+    assert node.run("privileged-mknod", "sh", "-c", script, security={"privileged": True}) == "created"
 
 
 @scenario
 def a_sandbox_whose_pause_dies_is_not_ready(node: Node) -> None:
-    sandbox_id, _ = node.sandbox("paused")
+    sandbox = node.sandbox("paused")
+    sandbox_id = sandbox[0]
+    created = node.create(sandbox, "busybox", "true")
     info = node.runtime.PodSandboxStatus(cri.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id, verbose=True)).info["info"]
     assert Path(f"/proc/{json.loads(info)['pid']}/cmdline").read_bytes() == b"/pause\0"
     os.kill(json.loads(info)["pid"], signal.SIGKILL)
     ready = cri.PodSandboxFilter(id=sandbox_id, state=cri.PodSandboxStateValue(state=cri.SANDBOX_READY))
     eventually(lambda: not node.runtime.ListPodSandbox(cri.ListPodSandboxRequest(filter=ready)).items)
+    error = refusal(lambda: node.runtime.StartContainer(cri.StartContainerRequest(container_id=created)))
+    assert error.details() == f'sandbox container "{sandbox_id}" is not running'
 
 
 @scenario

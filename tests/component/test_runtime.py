@@ -17,12 +17,18 @@ StandardOutput=file:{log}
 KillMode=process
 """
 # The machine's own /etc/systemd, /run and /var are fresh: everything the runtime writes is gone with the namespaces.
+# /proc/sys and /usr are read-only, as on a machine of a cluster.
 BOOT = """
 set -e
 mount --make-rprivate /
-for directory in /run /var/lib/containerd /var/lib/cni /var/log /etc/cni /etc/systemd; do mkdir -p $directory; mount -t tmpfs none $directory; done
+for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd; do mkdir -p $directory; mount -t tmpfs none $directory; done
 mkdir -p /etc/systemd/system/multi-user.target.wants
 mount -t proc proc /proc
+mount --bind /proc/sys/net /proc/sys/net
+mount --rbind /proc/sys /proc/sys
+mount -o remount,bind,ro /proc/sys
+mount --rbind /usr /usr
+mount -o remount,bind,ro /usr
 ip link set lo up
 cp {unit} /etc/systemd/system/scenarios.service
 ln -s ../scenarios.service /etc/systemd/system/multi-user.target.wants/

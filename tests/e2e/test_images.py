@@ -188,6 +188,10 @@ class ForEveryUser:
     def test_odd_owners_run_with_a_word_and_capabilities_of_files_count(self, mine: Cluster) -> None:
         script = "id -u; id -g; ls /owned; /capable/grep CapEff /proc/self/status; cp /owned/far /tmp; cat /tmp/far"
         run(mine, "odd", "odd:1", {"command": ["sh", "-ec", script], "securityContext": {"readOnlyRootFilesystem": True, "runAsNonRoot": True}})
+        # With no_new_privs only the container's first program can get its file capabilities.
+        hardened = {"allowPrivilegeEscalation": False, "runAsUser": 101, "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]}}
+        run(mine, "hardened", "odd:1", {"command": ["/capable/grep", "CapEff", "/proc/self/status"], "securityContext": hardened})
+        assert output(mine, "hardened").split() == ["CapEff:", f"{1 << 13:016x}"]
         assert output(mine, "odd").split() == [*[str(debian_images.FAR_OWNER)] * 2, "far", "near", "CapEff:", f"{1 << 13:016x}", "far"]
         told = event(mine, "odd", "Pulled")
         assert "device nodes were skipped (/owned/null)" in told

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness import judges
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
@@ -38,6 +39,78 @@ def test_memory_ends_at_the_limit_also_for_an_exec_and_a_resize_moves_it(kubectl
     more = {"spec": {"containers": [{"name": "main", "resources": {"limits": {"memory": "200Mi"}}}]}}
     kubectl("patch", "pod", "modest", "--subresource=resize", "-p", json.dumps(more))
     eventually(lambda: kubectl.run("exec", "modest", "--", *GREEDY.split()).returncode == 0)
+
+
+def own_limits(kubectl: Kubectl, name: str) -> list[str]:
+    """The CPU weight, the CPU quota and the memory limit, as a process in the container reads them."""
+    version_1 = "cat cpu/cpu.shares cpu/cpu.cfs_quota_us cpu/cpu.cfs_period_us memory/memory.limit_in_bytes"
+    script = f"cd /sys/fs/cgroup; if [ -d memory ]; then {version_1}; else cat cpu.weight cpu.max memory.max; fi"
+    return kubectl.exec(name, script).split()
+
+
+def test_a_container_sees_its_own_cgroup_also_after_a_resize(kubectl: Kubectl) -> None:
+    is_version_2 = Path("/sys/fs/cgroup/cgroup.controllers").exists()
+    kubectl.apply(pod("limited", "exec sleep 1000", {"memory": "256Mi", "cpu": "130m"}))
+    kubectl.wait("condition=Ready", "pod/limited")
+    assert own_limits(kubectl, "limited") == ["21" if is_version_2 else "133", "13000", "100000", str(256 << 20)]
+    refusal = kubectl.exec("limited", "mkdir /sys/fs/cgroup/$(ls /sys/fs/cgroup | grep -x memory)/mine 2>&1 || true")
+    assert "Read-only file system" in refusal
+    more = {"memory": "300Mi", "cpu": "250m"}
+    patch = {"spec": {"containers": [{"name": "main", "resources": {"limits": more, "requests": more}}]}}
+    kubectl("patch", "pod", "limited", "--subresource=resize", "-p", json.dumps(patch))
+    resized = ["35" if is_version_2 else "256", "25000", "100000", str(300 << 20)]
+    eventually(lambda: own_limits(kubectl, "limited"), resized.__eq__)
+
+
+@pytest.mark.needs("java")
+def test_a_jvm_sizes_itself_by_the_limits_of_its_container(kubectl: Kubectl) -> None:
+    # The JDK's links into /etc lead nowhere in the container, and this is the only one that it needs to start.
+    home = Path(str(judges.find("java"))).resolve().parents[1]
+    script = f"""
+        cp -rs {home} /tmp/jdk; cp --remove-destination {home}/bin/java /tmp/jdk/bin
+        cp --remove-destination {home}/lib/libjli.so /tmp/jdk/lib; rm /tmp/jdk/lib/jvm.cfg; echo '-server KNOWN' >/tmp/jdk/lib/jvm.cfg
+        /tmp/jdk/bin/java -Xlog:gc+init -XX:+PrintFlagsFinal -version
+    """
+    jvm = pod("jvm", script, {"memory": "256Mi", "cpu": "1"})
+    jvm["spec"]["containers"][0]["resources"]["requests"] = {"cpu": "10m"}
+    kubectl.apply(jvm)
+    kubectl.wait("jsonpath={.status.phase}=Succeeded", "pod/jvm")
+    told = kubectl("logs", "jvm")
+    (heap_bytes,) = re.findall(r" MaxHeapSize += (\d+)", told)
+    assert int(heap_bytes) <= 128 << 20
+    assert re.search(r"CPUs: \d+ total, 1 available", told)
+
+
+def test_an_ordinary_container_creates_devices_but_opens_only_the_harmless_ones(kubectl: Kubectl) -> None:
+    # 240 is a major number for local use, without a driver. An open that is let through fails differently.
+    script = "mknod /dev/mine c 1 5; head -c3 /dev/mine | wc -c; mknod /dev/other c 240 200; ! cat /dev/other 2>&1"
+    kubectl.apply(pod("devices", script, {}))
+    kubectl.wait("jsonpath={.status.phase}=Succeeded", "pod/devices")
+    assert kubectl("logs", "devices").splitlines() == ["3", "cat: /dev/other: Operation not permitted"]
+
+
+@pytest.mark.needs("runc")
+def test_a_privileged_container_runs_runc(kubectl: Kubectl) -> None:
+    script = """
+        set -e; test -c /dev/kmsg
+        mkdir -p /tmp/bundle/rootfs/usr; cd /tmp/bundle; cp -P /bin /lib* rootfs; mount --rbind /usr rootfs/usr
+        runc spec; sed -i 's/"terminal": true/"terminal": false/; s/"sh"/"hostname"/' config.json
+        runc run inner
+    """
+    outer = pod("outer", script, {})
+    outer["spec"]["containers"][0]["securityContext"] = {"privileged": True}
+    kubectl.apply(outer)
+    eventually(lambda: kubectl.jsonpath("{.status.phase}", "pod", "outer") in ("Succeeded", "Failed"))
+    assert kubectl("logs", "outer") == "runc\n"
+
+
+def test_execs_end_with_their_container_in_a_shared_pid_namespace(kubectl: Kubectl) -> None:
+    shared = pod("shared", "mkfifo /tmp/end; read line </tmp/end", {}, shareProcessNamespace=True)
+    shared["spec"]["containers"].append({"name": "stays", "image": "debian", "command": ["sleep", "1000"]})
+    kubectl.apply(shared)
+    kubectl.wait("condition=Ready", "pod/shared")
+    ended = kubectl.run("exec", "shared", "-c", "main", "--", "sh", "-c", "echo >/tmp/end; exec sleep 1000", timeout_s=30)
+    assert ended.returncode == 137
 
 
 def test_throttling_and_writes_are_counted_and_a_pods_group_goes_with_it(cluster: Cluster, kubectl: Kubectl) -> None:

@@ -41,11 +41,17 @@ def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
 
 
 def wanted(for_runc: bool) -> list[Hierarchy]:
-    """Version 1: runc needs all, our runtime those of its limits, if they are ours."""
+    """Version 1: the hierarchies that a machine gets. Without runc it can do with fewer, or with none."""
     if for_runc:
         return hierarchies()
-    used = [each for each in hierarchies() if {*each.controllers.split(",")} & {*control_groups.CONTROLLERS.values()}]
-    return used if all(os.access(each.group, os.W_OK) for each in used) else []
+    limiting = set(control_groups.CONTROLLERS.values())
+    writable = []
+    for hierarchy in hierarchies():
+        if os.access(hierarchy.group, os.W_OK):
+            writable.append(hierarchy)
+        elif limiting.intersection(hierarchy.controllers.split(",")):
+            return []
+    return writable
 
 
 def handed_down(group: Path) -> list[str]:
@@ -73,9 +79,7 @@ def join(hierarchy: Hierarchy, *names: str) -> None:
         group.mkdir(exist_ok=True)
         if (group / "cpu.shares").exists():
             (group / "cpu.shares").write_text(str(CPU_SHARES))
-        for file in (group / "cpuset.cpus", group / "cpuset.mems"):
-            if file.exists():  # empty in a new group, which takes no process then
-                file.write_text((group.parent / file.name).read_text())
+        control_groups.inherit_cpuset(group)
     (group / "cgroup.procs").write_text("0")
 
 

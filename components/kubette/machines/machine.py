@@ -132,9 +132,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()
-        root_tree.drop_capabilities(but="CAP_MKNOD")  # runc makes a container's devices
-    else:
-        root_tree.drop_capabilities()
+    root_tree.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
     namespaces.set_hostname(hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name)
     network.configure(boot.cluster, boot.machine)
     _become_init()

@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import stat
 from pathlib import Path
 
 from kubette.machines import containerd_files, namespaces
@@ -60,7 +59,6 @@ def install_plugins(root: Path) -> None:
 
 def equip() -> None:
     """By PID 1, in the machine's finished tree."""
-    os.mknod("/dev/kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))  # the kubelet reads there whom the kernel has killed for memory
     folder = Path("/run/kubette/settings")
     folder.mkdir(parents=True)
     for path, value in OWN_SETTINGS.items():

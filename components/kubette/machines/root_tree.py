@@ -8,6 +8,7 @@ programs need to run is copied, of its homes nothing is seen but the folders of 
 import contextlib
 import os
 import shutil
+import stat
 import uuid
 from pathlib import Path
 
@@ -15,9 +16,9 @@ from kubette.component_base import interpreter, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
-from kubette.stdx import clock, files
+from kubette.stdx import clock, files, host_paths
 
-SYSTEM_DIRECTORIES = ("usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32", "nix")
+SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES
 IMAGE_STORE = "var/lib/kubette/images"
 OWN_DIRECTORIES = {
     "etc": 0o755,
@@ -242,6 +243,10 @@ def _devices(root: Path) -> None:
         (dev / name).parent.mkdir(exist_ok=True)
         (dev / name).touch()
         namespaces.bind(f"/dev/{name}", dev / name)
+    if _is_hosts_root():
+        # Upstream's kubelet and node agents in privileged pods read the kernel's log.
+        with contextlib.suppress(PermissionError):  # The host is a container without CAP_MKNOD.
+            os.mknod(dev / "kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
     (dev / "pts").mkdir()
     try:
         namespaces.mount("devpts", dev / "pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620,gid=5")

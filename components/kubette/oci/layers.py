@@ -92,6 +92,13 @@ class Stack:
     def _link_at(self, path: str) -> str | None:
         return next((os.readlink(tree + path) for tree, _ in self._having(path) if os.path.islink(tree + path)), None)
 
+    def mode(self, path: str) -> int | None:
+        """The type and permissions of what is at `path`, with links followed. None if nothing is there."""
+        path = resolve(path, self._link_at)
+        for tree, _ in self._having(path):
+            return os.lstat(tree + path).st_mode
+        return None
+
     def text(self, path: str) -> str:
         """The content of a small file; empty where there is none."""
         path = resolve(path, self._link_at)

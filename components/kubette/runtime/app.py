@@ -56,11 +56,15 @@ class _Backend(streaming.Backend):
             return
         try:
             async with self._init.attach(container.unit) as attachment:
-                session = sessions.Attached(attachment, lambda: self._containers.wait_exit(container), container.config.stdin_once)
+                # A terminal stays open for the next client, whatever stdinOnce says.
+                is_input_once = container.config.stdin_once and not ticket.command.tty
+                # Input for a container without stdin is dropped, and its end must not end the session.
+                is_input_once = is_input_once or not container.config.stdin
+                session = sessions.Attached(attachment, lambda: self._containers.wait_exit(container), is_input_once)
                 try:
                     yield session
                 finally:
-                    if ticket.command.stdin:
+                    if ticket.command.stdin and container.config.stdin:
                         await session.close_input()
         except (init_client.InitError, init_client.InitUnavailable) as error:
             raise CriError("UNKNOWN", f"failed to attach to container: {error}") from error

@@ -1,7 +1,7 @@
 """Pure: Linux capabilities by name, and what a container gets of them.
 
-The default set is containerd's (oci.defaultUnixCaps); `add` and `drop` follow the CRI: names with or without `CAP_`, `ALL` for every one,
-drops win over the default and adds over an `ALL` drop.
+The default set is containerd's (oci.defaultUnixCaps); `add` and `drop` are applied in containerd's order:
+add `ALL`, drop `ALL`, add single capabilities, drop single capabilities.
 """
 
 from collections.abc import Iterable
@@ -68,11 +68,19 @@ DEFAULT = [
 
 
 class UnknownCapability(ValueError):
-    """A name that is no capability; the text is containerd's."""
+    """A name that is not a capability."""
 
 
 def _short(name: str) -> str:
     return name.upper().removeprefix("CAP_")
+
+
+def recognized(names: Iterable[str]) -> list[str]:
+    """The names that have an effect under containerd and runc, which ignore all others.
+
+    containerd puts `CAP_` before every name, so a name that has this prefix already is ignored too.
+    """
+    return [name for name in names if name.upper() in (*NAMES, "ALL")]
 
 
 def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False) -> list[str]:
@@ -83,7 +91,7 @@ def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False)
     for name in (*adds, *drops):
         if name != "ALL" and name not in NAMES:
             raise UnknownCapability(f'unknown capability "CAP_{name}"')
-    kept = set(NAMES if "ALL" in adds else () if "ALL" in drops else DEFAULT)
+    kept = set(() if "ALL" in drops else NAMES if "ALL" in adds else DEFAULT)
     kept.update(n for n in adds if n != "ALL")
     kept.difference_update(n for n in drops if n != "ALL")
     return [n for n in NAMES if n in kept]

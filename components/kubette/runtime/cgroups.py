@@ -16,10 +16,17 @@ def group(parent: str, container_id: str) -> str:
 
 
 def limits(resources: api_pb2.LinuxContainerResources, has_stand_ins: bool) -> control_groups.Limits:
+    """The values that containerd and runc write for a container's resources."""
     memory = max(resources.memory_limit_in_bytes, 0)
+    # CRI counts memory and swap together. Without a value, limited memory gets no swap.
+    swap = max(resources.memory_swap_limit_in_bytes - memory, 0)
     return control_groups.Limits(
         cpu_quota_us=max(resources.cpu_quota, 0),
         cpu_period_us=resources.cpu_period or control_groups.CPU_PERIOD_US,
-        cpu_weight=resources.cpu_shares and min(max(resources.cpu_shares * 100 // 1024, 1), 10_000),
+        cpu_shares=max(resources.cpu_shares, 0),
         memory_bytes=max(memory, STAND_IN_BYTES_MIN) if memory and has_stand_ins else memory,
+        swap_bytes=swap,
+        cpus=resources.cpuset_cpus,
+        memory_nodes=resources.cpuset_mems,
+        unified=dict(resources.unified),
     )

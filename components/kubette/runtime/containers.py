@@ -8,6 +8,7 @@ import asyncio
 import json
 import os
 import re
+import resource
 import secrets
 import shutil
 import signal
@@ -21,11 +22,11 @@ from google.protobuf import json_format
 from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.oci import door, layers
-from kubette.runtime import accounts, cgroups, images, launch_spec, records, sandboxes, units
+from kubette.runtime import accounts, cgroups, device_access, images, launch_spec, records, sandboxes, units, volume_sources
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
-from kubette.stdx import beneath, clock, control_groups, files, id_maps
+from kubette.stdx import clock, control_groups, files, id_maps
 
 log = logs.logger(__name__)
 
@@ -62,6 +63,7 @@ class Containers:
         self._cgroups = groups
         self._exited: dict[str, asyncio.Event] = {}
         self._starting: dict[str, dict[str, Any]] = {}  # what init has told meanwhile of those that are being started
+        self._start_ended: dict[str, asyncio.Event] = {}
 
     def of_sandbox(self, sandbox_id: str) -> list[records.Container]:
         return [c for c in self.store if c.status.sandbox_id == sandbox_id]
@@ -87,7 +89,6 @@ class Containers:
             raise CriError("NOT_FOUND", f'failed to create containerd container: failed to resolve image "{config.image.image}": not found')
         launch_spec.check_supported(config)
         launch_spec.argv(config, image.entry)
-        self._make_host_paths(config)
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
         status = records.ContainerStatus(
@@ -116,18 +117,24 @@ class Containers:
 
     def _tell_images_in_use(self) -> None:
         """The host deletes no layer under a container."""
-        files.write_atomic(self._settings.root / door.IN_USE, "".join({f"{container.status.image_id}\n" for container in self.store}))
+        used: set[str] = set()
+        for container in self.store:
+            used.update([container.status.image_id, *container.status.volume_image_ids])
+        files.write_atomic(self._settings.root / door.IN_USE, "".join(f"{image_id}\n" for image_id in used))
 
-    def _make_host_paths(self, config: api_pb2.ContainerConfig) -> None:
-        """A path of the host that is not there is made, a directory, as containerd does: whoever wants it to be there gives the volume a type."""
-        for mount in config.mounts:
-            if mount.host_path and beneath.MARK not in mount.host_path and not os.path.lexists(mount.host_path):
-                try:
-                    os.makedirs(mount.host_path)
-                except OSError as error:
-                    reason = f"mkdir {error.filename}: {(error.strerror or str(error)).lower()}"
-                    text = f'failed to generate container spec: failed to generate spec: failed to mkdir "{mount.host_path}": {reason}'
-                    raise CriError("UNKNOWN", text) from error
+    def _volume_sources(self, container: records.Container) -> dict[str, dict[str, Any]]:
+        """Find or create what each of the container's mounts shows."""
+        sources: dict[str, dict[str, Any]] = {}
+        for mount in container.config.mounts:
+            if mount.HasField("image"):
+                image = volume_sources.find_image(mount, self._images)
+                container.status.volume_image_ids.append(image.id)
+                refusal_file = str(self._settings.root / door.NO_OVERLAY)
+                content = volume_sources.image_content(image, mount.image_sub_path, refusal_file)
+                sources[mount.container_path] = {"content": content}
+            else:
+                sources[mount.container_path] = {"source": volume_sources.ensure_host_path(mount.host_path)}
+        return sources
 
     def _specification(self, container: records.Container, sandbox: records.Sandbox, image: images.Pulled) -> dict[str, Any]:
         bundle = self._settings.task(container.id)
@@ -149,6 +156,7 @@ class Containers:
             "pid_file": str(bundle / "pid_file"),
             "error_file": str(bundle / "error_file"),
             "etc": self._sandboxes.etc_files(sandbox),
+            "sources": self._volume_sources(container),
         }
         content = self._content(container.config, image)
         return launch_spec.container(container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content)
@@ -178,12 +186,16 @@ class Containers:
             shown = api_pb2.ContainerState.Name(status.state)
             raise CriError("UNKNOWN", f'failed to start container "{container.id}": container is in {shown} state')
         self._starting[container.id] = {}
+        self._start_ended[container.id] = asyncio.Event()
         bundle = self._settings.task(container.id)
         try:
+            sandbox = self._sandboxes.store.get(status.sandbox_id)
+            if sandbox is None or not sandbox.status.ready:
+                raise CriError("UNKNOWN", f'sandbox container "{status.sandbox_id}" is not running')
             bundle.mkdir(parents=True, mode=0o711, exist_ok=True)
             spec = json.loads((self.store.path(container.id) / "spec").read_text())
-            self._cgroups.make(self._group(container), cgroups.limits(container.config.linux.resources, bool(spec["programs"])))
-            spec["cgroups"] = [str(folder) for folder in self._cgroups.folders(self._group(container))]
+            self._confine(container, spec)
+            spec["process"]["rlimits"] = _own_rlimits()
             files.write_atomic(bundle / "config.json", json.dumps(spec))
             if status.log_path:
                 Path(status.log_path).parent.mkdir(parents=True, exist_ok=True)
@@ -201,14 +213,30 @@ class Containers:
             self._finish(container, EXIT_START_FAILED, "StartError", message)
             status.started_at = 0
             self.store.save(container)
+            self._cgroups.remove(self._group(container))
             raise
         finally:
             told = self._starting.pop(container.id)
+            self._start_ended.pop(container.id).set()
         # Its end may have been told before it was known as started.
         self.unit_changed(container, told)
 
+    def _confine(self, container: records.Container, spec: dict[str, Any]) -> None:
+        """Create the container's cgroup, and name it in the specification."""
+        group = self._group(container)
+        resources = json_format.ParseDict(container.status.resources, api_pb2.LinuxContainerResources())
+        directories = self._cgroups.make_in_all_hierarchies(group)
+        self._cgroups.make(group, cgroups.limits(resources, bool(spec["programs"])))
+        spec["cgroups"] = [str(directory) for directory in directories]
+        # A user namespace cannot create devices. Elsewhere only the device rules make CAP_MKNOD harmless.
+        if not spec["privileged"] and id_maps.is_whole() and not device_access.maybe_restrict(directories):
+            process = spec["process"]
+            process["capabilities"] = [name for name in process["capabilities"] if name != "MKNOD"]
+
     async def stop(self, container: records.Container, timeout_s: float) -> None:
         """StopContainer: the stop signal, then SIGKILL when the time is up. Idempotent."""
+        if container.id in self._start_ended:
+            await self._start_ended[container.id].wait()
         if container.status.state != api_pb2.CONTAINER_RUNNING:
             return
         exited = self._exited.setdefault(container.id, asyncio.Event())
@@ -313,6 +341,8 @@ class Containers:
         finished = float(unit.get("ExecMainExitTimestamp") or 0) or self._clock.wall()
         reason = "OOMKilled" if code and self._cgroups.has_killed_for_memory(self._group(container)) else "Error" if code else "Completed"
         self._finish(container, code, reason, "", int(finished * 1e9))
+        # Without a PID namespace of its own, a container's other processes would outlive its first one.
+        self._cgroups.kill(self._group(container))
         self._cgroups.remove(self._group(container))
         return True
 
@@ -376,6 +406,12 @@ class Containers:
             labels=container.labels,
             annotations=dict(container.config.annotations),
         )
+
+
+def _own_rlimits() -> list[list[int]]:
+    """Containers inherit the runtime's limits, so that `LimitNOFILE=` in containerd.service reaches them."""
+    kinds = {value for name, value in vars(resource).items() if name.startswith("RLIMIT_")}
+    return [[kind, *resource.getrlimit(kind)] for kind in sorted(kinds)]
 
 
 def signal_number(name: str) -> int:

@@ -9,6 +9,7 @@ And as little as can be: `threading` and `logging` (and so setproctitle) have ho
 
 import array
 import contextlib
+import errno
 import fcntl
 import gc
 import json
@@ -123,6 +124,33 @@ def _join(pid: int, namespace: str) -> None:
         os.close(fd)
 
 
+def _join_cgroups(directories: list[str], pid: int) -> None:
+    """Enter the container's cgroup, and its cgroup namespace if it has one."""
+    try:
+        launcher.join_cgroups(directories)
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        # The container has made cgroups of its own, and cgroup v2 takes processes only in the leaves.
+        _join_cgroup_of(pid)
+    if not directories:
+        # Without controllers the container is in its unit's cgroup, if the machine has cgroups at all.
+        with contextlib.suppress(OSError):
+            _join_cgroup_of(pid)
+    if os.readlink(f"/proc/{pid}/ns/cgroup") != os.readlink("/proc/self/ns/cgroup"):
+        _join(pid, "cgroup")
+
+
+def _join_cgroup_of(pid: int) -> None:
+    with open(f"/proc/{pid}/cgroup") as membership:
+        group = membership.read().partition("0::")[2].strip()
+    procs = os.open(f"/sys/fs/cgroup{group}/cgroup.procs", os.O_WRONLY)
+    try:
+        os.write(procs, b"0")
+    finally:
+        os.close(procs)
+
+
 def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
     """In the forked child."""
     try:
@@ -132,7 +160,7 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
         os.set_inheritable(order.start, False)
         launcher.close_others(order.start)
         os.setsid()
-        launcher.join_cgroups(request["cgroups"])
+        _join_cgroups(request["cgroups"], request["pid"])
         agent = interception.connect(process.get("agent", ""))
         for namespace in ("net", "ipc", "uts", "mnt"):  # the last one takes the machine's /proc away
             _join(request["pid"], namespace)
@@ -140,6 +168,8 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
             _open_terminal(order.start)
         launcher.prepare(process, create_cwd=False, agent=agent)
         launcher.run(process, request["programs"], lambda: os.close(order.start))
+    except launcher.ExecError as error:
+        error.exit()
     except Exception as error:
         _tell(order.start, FAILURE + _words(error))
     finally:

@@ -43,6 +43,8 @@ async def _ready(fds: Collection[int], write: bool = False) -> None:
 class Execution:
     """A further process: our ends of its streams, and of the sockets that tell of its start and its end."""
 
+    ends_with_input = False
+
     def __init__(self, command: Command) -> None:
         self._command = command
         self._ends: dict[str, int] = {}  # by the names of `Order`
@@ -182,7 +184,7 @@ class Executor:
         spec = json.loads(spec_path.read_text())
         process = {**spec["process"], "argv": command.argv, "tty": command.tty}
         if command.tty:
-            process["env"].setdefault("TERM", "xterm")
+            process["env"]["TERM"] = "xterm"
         request = {"pid": pid, "process": process, "programs": spec["programs"], "cgroups": spec["cgroups"]}
         with contextlib.closing(Execution(command)) as execution:
             async with asyncio.timeout(START_TIMEOUT_S):

@@ -8,6 +8,8 @@ from typing import Any
 from kubette.runtime import capabilities, syscalls
 from kubette.stdx import id_maps
 
+PAUSE_ID = 65535
+
 
 def become(process: dict[str, Any]) -> None:
     """An id that the machine does not have is played by the nearest that it has, as with the files of images. Raises OSError."""
@@ -20,14 +22,33 @@ def become(process: dict[str, Any]) -> None:
     with contextlib.suppress(PermissionError):  # a user namespace of one id forbids it
         os.setgroups([id_maps.nearest(group, "gid_map") for group in process["groups"]])
     os.setgid(gid)
+    syscalls.prctl(syscalls.PR_SET_KEEPCAPS, 1)
     os.setuid(uid)
+    syscalls.prctl(syscalls.PR_SET_KEEPCAPS, 0)
     if wanted[0] and wanted != (uid, gid):
         _appear_as(*wanted)
         _bound(kept)  # a new user namespace begins with every capability
-    present = 0 if wanted[0] else _permitted() & kept
+    # Any user keeps the capabilities until the exec, as under runc. With no_new_privs the kernel grants
+    # a program only those of its file capabilities that the process had before.
+    present = _permitted() & kept
     syscalls.set_capabilities(present, present, 0)
     if process["no_new_privs"]:
         syscalls.prctl(syscalls.PR_SET_NO_NEW_PRIVS, 1)
+
+
+def become_pause() -> None:
+    """Become the user of upstream's pause image where that id exists, and give up all capabilities."""
+    _bound(0)
+    if id_maps.is_mapped(PAUSE_ID) and id_maps.is_mapped(PAUSE_ID, "gid_map"):
+        os.setgroups([PAUSE_ID])
+        os.setgid(PAUSE_ID)
+        os.setuid(PAUSE_ID)
+
+
+def drop_as_exec_would() -> None:
+    """A program that starts without an exec must not inherit capabilities, unless it runs as root."""
+    if os.getuid():
+        syscalls.set_capabilities(0, 0, 0)
 
 
 def _bound(kept: int) -> None:

@@ -26,7 +26,11 @@ def mount(image: dict[str, Any], layer: str, root: str) -> None:
     for path, (mode, uid, gid) in image["directories"].items():
         os.chown(layers.inside(root, path), uid, gid)
         os.chmod(layers.inside(root, path), mode)
-    for name in ("dev", "proc", "sys"):  # they are mounted on by name: a link would lead out of the tree
+
+
+def clear_mount_points(root: str) -> None:
+    """Remove links in the place of /dev, /proc and /sys: a mount on one would land outside the tree."""
+    for name in ("dev", "proc", "sys"):
         if not _is_directory(f"{root}/{name}"):
             _remove(f"{root}/{name}")
 

@@ -97,12 +97,13 @@ def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[
 
 
 def environment(config: api_pb2.ContainerConfig, image: image_catalogue.Image, tag: str, hostname: str) -> dict[str, str]:
-    """The image's, HOSTNAME, then the pod's; a later one wins."""
-    values = {**image.environment(tag), "HOSTNAME": hostname}
+    """The runtime's defaults, the image's variables, then the pod's. A later value wins."""
+    values = {"PATH": image_catalogue.PATH}
     if config.tty:
         values["TERM"] = "xterm"
+    values["HOSTNAME"] = hostname
+    values.update(image.environment(tag))
     values.update({pair.key: pair.value.decode(errors="surrogateescape") for pair in config.envs})
-    values.setdefault("PATH", image_catalogue.PATH)
     return values
 
 
@@ -115,10 +116,9 @@ def process(config: api_pb2.ContainerConfig, image: image_catalogue.Image, table
     group = str(context.run_as_group.value) if context.HasField("run_as_group") else its_group if user == (its_user or "0") else ""
     account = tables.find(user, group)
     member_of = () if context.supplemental_groups_policy == api_pb2.Strict else account.member_of
-    try:
-        kept = capabilities.effective(context.capabilities.add_capabilities, context.capabilities.drop_capabilities, context.privileged)
-    except capabilities.UnknownCapability as error:
-        raise CriError("UNKNOWN", f"failed to generate container spec: failed to generate spec: {error}") from error
+    added = capabilities.recognized(context.capabilities.add_capabilities)
+    dropped = capabilities.recognized(context.capabilities.drop_capabilities)
+    kept = capabilities.effective(added, dropped, context.privileged)
     return {
         "user": str(account.uid),
         "gid": account.gid,
@@ -155,8 +155,6 @@ def check_supported(config: api_pb2.ContainerConfig) -> None:
 
 
 def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
-    if mount.HasField("image") and mount.image.image:
-        raise CriError("UNKNOWN", "image volumes are not supported by this runtime")
     kinds = {api_pb2.PROPAGATION_HOST_TO_CONTAINER: "rslave", api_pb2.PROPAGATION_BIDIRECTIONAL: "rshared"}
     return {
         "source": mount.host_path,
@@ -230,9 +228,15 @@ def container(
     places: dict[str, Any],
     content: Content,
 ) -> dict[str, Any]:
-    """A container's specification. `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file and the sandbox's files in /etc."""
+    """A container's specification.
+
+    `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc,
+    and `sources`: what the runtime has found out about each volume, by its path in the container.
+    """
     context = config.linux.security_context
     mounts = [_mount(m) for m in config.mounts]
+    for mount in mounts:
+        mount.update(places.get("sources", {}).get(mount["target"], {}))
     taken = {m["target"].rstrip("/") for m in mounts}
     for target, source in places["etc"].items():
         if target not in taken:

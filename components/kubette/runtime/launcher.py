@@ -11,6 +11,7 @@ import contextlib
 import errno
 import json
 import os
+import resource
 import signal
 import socket
 import stat
@@ -18,7 +19,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
-from kubette.runtime import identity, syscalls
+from kubette.runtime import identity, syscalls, sysctls
 from kubette.runtime.one_id import interception
 
 _KINDS = {
@@ -28,11 +29,22 @@ _KINDS = {
     "pid": syscalls.CLONE_NEWPID,
 }
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
+EXEC_REFUSED = 255
 SIGNALS = [s for s in signal.Signals if s not in (signal.SIGKILL, signal.SIGSTOP)]
 
 
 class LaunchError(Exception):
     """The container cannot run; the text is runc's."""
+
+
+class ExecError(LaunchError):
+    """The program was found, but the kernel refused it: for its format or a missing interpreter, say."""
+
+    def exit(self) -> NoReturn:
+        """runc has reported a successful start by then, so this is the process's output and exit code."""
+        with contextlib.suppress(OSError):
+            os.write(2, f"{self}\n".encode(errors="replace"))
+        os._exit(EXEC_REFUSED)
 
 
 def _read(path: str) -> dict[str, Any]:
@@ -70,14 +82,14 @@ def join_cgroups(directories: list[str]) -> None:
         _write(f"{directory}/tasks" if os.path.exists(f"{directory}/tasks") else f"{directory}/cgroup.procs", "0")
 
 
-def _apply_sysctls(defaults: dict[str, str], sysctls: dict[str, str]) -> None:
-    """The runtime's own wishes where the kernel grants them (a user namespace maps few groups), the pod's or none."""
+def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str]) -> None:
+    """A default may fail, because a user namespace maps few groups. The pod's own sysctls must hold."""
     for name, value in defaults.items():
         with contextlib.suppress(OSError):
-            _write("/proc/sys/" + name.replace(".", "/"), value)
-    for name, value in sysctls.items():
+            sysctls.write(name, value)
+    for name, value in of_pod.items():
         try:
-            _write("/proc/sys/" + name.replace(".", "/"), value)
+            sysctls.write(name, value)
         except OSError as error:
             raise LaunchError(f"write sysctl key {name}: {os.strerror(error.errno or 0).lower()}") from error
 
@@ -126,7 +138,8 @@ def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], N
         try:
             os.execve(path, argv, environment)
         except OSError as error:
-            raise LaunchError(f"exec {path}: {os.strerror(error.errno or 0).lower()}") from error
+            raise ExecError(f"exec {path}: {os.strerror(error.errno or 0).lower()}") from error
+    identity.drop_as_exec_would()
     ready()
     _run_warm(module, argv, environment)
 
@@ -180,7 +193,11 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
             _write("/proc/self/oom_score_adj", str(process["oom_score_adj"]))
-    process["env"].setdefault("HOME", process.get("home", "/"))
+    for kind, soft, hard in process.get("rlimits", ()):
+        with contextlib.suppress(OSError, ValueError):  # Raising a hard limit needs a privilege.
+            resource.setrlimit(kind, (soft, hard))
+    if not process["env"].get("HOME"):
+        process["env"]["HOME"] = process.get("home", "/")
     _chdir(process, create_cwd)
     if agent is not None:
         interception.install(agent, process["capabilities"])
@@ -211,6 +228,8 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
         os.set_inheritable(report, False)
         close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
+    except ExecError as error:
+        error.exit()
     except LaunchError as error:
         os.write(report, str(error).encode())
     except OSError as error:
@@ -239,7 +258,23 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     close_others(report, first=4)
     os.set_inheritable(report, False)
     os.chdir("/")
-    os.execve(spec["pause"], ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
+    program = spec["pause"]
+    if spec["namespaces"]["pid"]:
+        program = _confine_pause(program)
+    os.execve(program, ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
+
+
+def _confine_pause(link: str) -> str:
+    """The containers of the pod see this process, and must not reach the machine through /proc/1/root.
+
+    Returns the program's path in the new root.
+    """
+    from kubette.runtime import rootfs
+
+    syscalls.unshare(syscalls.CLONE_NEWNS)
+    rootfs.build_for_pause(link)
+    identity.become_pause()
+    return "/pause"
 
 
 def _move(fd: int, at_least: int) -> int:

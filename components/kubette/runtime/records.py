@@ -51,6 +51,7 @@ class ContainerStatus:
     groups: list[int] = field(default_factory=list)
     stop_signal: str = ""  # the image's, which may be removed before the container
     resources: dict[str, Any] = field(default_factory=dict)
+    volume_image_ids: list[str] = field(default_factory=list)
 
     @property
     def state(self) -> api_pb2.ContainerState:

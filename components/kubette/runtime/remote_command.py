@@ -8,7 +8,7 @@ import asyncio
 import base64
 import contextlib
 import json
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Protocol
 
 from kubette.runtime import sessions, wire
@@ -22,18 +22,21 @@ SPDY_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io",
 STREAM_CREATION_S = 30.0
 # How long a client may take to hang up after it has been told the end.
 FAREWELL_S = 5.0
+# A command whose client has gone may write this much more. Then it blocks, as on containerd's full pipes.
+DROPPED_BYTES_MAX = 64 << 10
 
 SessionOpener = Callable[[], contextlib.AbstractAsyncContextManager[sessions.Session]]
 
 
-def status(code: int) -> dict[str, Any]:
+def status(code: int, argv: Sequence[str] = ()) -> dict[str, Any]:
     """The Status of an exit code, as remotecommand's v4 writes it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
+    cause = f"error executing command [{' '.join(argv)}], exit code {code}"
     return {
         "metadata": {},
         "status": "Failure",
-        "message": f"command terminated with non-zero exit code: exit status {code}",
+        "message": f"command terminated with non-zero exit code: {cause}",
         "reason": "NonZeroExitCode",
         "details": {"causes": [{"reason": "ExitCode", "message": str(code)}]},
     }
@@ -90,43 +93,70 @@ async def serve(
     else:
         await request.refuse(400, "you must specify at least 1 of stdin, stdout, stderr" if request.method == "GET" else "Upgrade request required")
         return
-    await _carry(client, open_session, reports_exit)
+    await _carry(client, open_session, command, reports_exit)
 
 
-async def _carry(client: Client, open_session: SessionOpener, reports_exit: bool) -> None:
+async def _carry(client: Client, open_session: SessionOpener, command: sessions.Command, is_exec: bool) -> None:
     try:
         # In this order: nobody waits for the session's streams any more when they are closed.
         async with open_session() as session, tasks.Scope(wire.report) as group:
-            incoming = group.start(_pump_input(client, session))
+            detached = asyncio.Event()
+            incoming = group.start(_pump_input(client, session, detached))
             outgoing = group.start(_pump_output(client, session))
-            # A client that goes away ends the session; so does the end of the output.
-            await asyncio.wait({incoming, outgoing}, return_when=asyncio.FIRST_COMPLETED)
-            if outgoing.done():
-                code = await session.wait() if reports_exit else 0
-                await client.finish(status(code), code)
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(FAREWELL_S):
-                        await asyncio.wait({incoming})
+            code = 0
+            if is_exec:
+                # As under containerd, the command runs to its end even if its client has gone.
+                group.start(_close_input_after(incoming, session))
+                await asyncio.wait({outgoing})
+                code = await session.wait()
+            else:
+                ends = {incoming, outgoing, group.start(detached.wait())}
+                await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+                outgoing.cancel()
+            await client.finish(status(code, command.argv), code)
+            # The client hangs up first: closing with unread input would reset the connection.
+            await asyncio.wait({incoming}, timeout=FAREWELL_S)
     except CriError as error:
         await client.finish(failure(error.message), None)
 
 
-async def _pump_input(client: Client, session: sessions.Session) -> None:
-    async for kind, data in client.input():
-        if kind == "resize":
-            with contextlib.suppress(ValueError, TypeError, KeyError):
-                for line in data.splitlines():
-                    size = json.loads(line)
-                    await session.resize(int(size["Width"]), int(size["Height"]))
-        elif data:
-            await session.write(data)
-        else:
-            await session.close_input()
+async def _pump_input(client: Client, session: sessions.Session, detached: asyncio.Event) -> None:
+    """Run until the client has gone. Set `detached` if the end of its input ends the session."""
+    with contextlib.suppress(ConnectionError):
+        async for kind, data in client.input():
+            if kind == "resize":
+                await _resize(session, data)
+            elif data:
+                await session.write(data)
+            elif session.ends_with_input:
+                detached.set()
+            else:
+                await session.close_input()
+
+
+async def _close_input_after(incoming: asyncio.Task[None], session: sessions.Session) -> None:
+    await asyncio.wait({incoming})
+    await session.close_input()
 
 
 async def _pump_output(client: Client, session: sessions.Session) -> None:
+    """Run until the output ends, or until too much of it has found no client."""
+    dropped_bytes = 0
     async for stream, data in session.output():
-        await client.output(stream, data)
+        if not dropped_bytes:
+            with contextlib.suppress(ConnectionError):
+                await client.output(stream, data)
+                continue
+        dropped_bytes += len(data)
+        if dropped_bytes > DROPPED_BYTES_MAX:
+            return
+
+
+async def _resize(session: sessions.Session, sizes: bytes) -> None:
+    with contextlib.suppress(ValueError, TypeError, KeyError):
+        for line in sizes.splitlines():
+            size = json.loads(line)
+            await session.resize(int(size["Width"]), int(size["Height"]))
 
 
 class _WebSocketClient:
@@ -214,6 +244,8 @@ class _SpdyClient:
             with contextlib.suppress(ConnectionError, *wire.PROTOCOL_ERRORS):
                 async for stream in self._opened:
                     self._streams.setdefault(stream.headers.get("streamtype", ""), stream)
+            # What the client sent before it left is still delivered.
+            await asyncio.gather(*stream_readers)
             await queue.put(None)
 
         async def read_stream(name: str) -> None:
@@ -223,8 +255,8 @@ class _SpdyClient:
                 await queue.put(("stdin", b""))
 
         async with tasks.Scope(wire.report) as group:
-            readers = [group.start(read_connection())]
-            readers += [group.start(read_stream(name)) for name in ("stdin", "resize") if name in self._streams]
+            stream_readers = [group.start(read_stream(name)) for name in ("stdin", "resize") if name in self._streams]
+            readers = [group.start(read_connection()), *stream_readers]
             try:
                 while (item := await queue.get()) is not None:
                     yield item

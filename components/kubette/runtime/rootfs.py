@@ -12,11 +12,12 @@ import errno
 import os
 import stat
 import sys
+from collections.abc import Iterable
 from typing import Any
 
 from kubette.oci.layers import inside
-from kubette.runtime import image_tree, syscalls
-from kubette.stdx import beneath
+from kubette.runtime import image_tree, kernel_mounts, syscalls
+from kubette.stdx import beneath, host_paths
 
 # Directories every node has and no image brings here: shared, read-only.
 SYSTEM_DIRECTORIES = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
@@ -25,7 +26,6 @@ SHARED_ETC = (
     "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "mime.types",
     "terminfo", "protocols", "services", f"python{sys.version_info.major}.{sys.version_info.minor}",
 )  # fmt: skip
-DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 
 
 def _make_target(root: str, path: str, source: str) -> str:
@@ -37,13 +37,6 @@ def _make_target(root: str, path: str, source: str) -> str:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         os.close(os.open(target, os.O_CREAT | os.O_WRONLY, 0o644))
     return target
-
-
-def _submounts(of: str) -> list[str]:
-    """Mount points below a directory, in the order they were mounted."""
-    with open("/proc/self/mountinfo") as table:
-        points = [line.split()[4].encode().decode("unicode_escape") for line in table]
-    return [p for p in points if p.startswith(of + "/")]
 
 
 def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
@@ -103,18 +96,23 @@ def _link_entries(root: str, original: str, hidden: str) -> None:
         os.symlink(f"{hidden}/{name}", f"{root}{original}/{name}")
 
 
-def _system(root: str, layers: list[str], writable: list[str]) -> None:
-    """The machine's system directories; `writable` are paths that the image or a volume needs to make."""
-    for name in SYSTEM_DIRECTORIES:
+def _share_directories(root: str, names: Iterable[str]) -> None:
+    """Show top-level directories of the machine read-only. A link stays a link."""
+    for name in names:
         if os.path.islink("/" + name):
             if not os.path.lexists(f"{root}/{name}"):
                 os.symlink(os.readlink("/" + name), f"{root}/{name}")
         elif os.path.isdir("/" + name):
             os.makedirs(f"{root}/{name}", exist_ok=True)
             syscalls.bind("/" + name, f"{root}/{name}", readonly=True)
+
+
+def _system(root: str, layers: list[str], writable: list[str]) -> None:
+    """The machine's system directories; `writable` are paths that the image or a volume needs to make."""
+    _share_directories(root, SYSTEM_DIRECTORIES)
     os.makedirs(f"{root}/usr", exist_ok=True)
     if _overlay("/usr", f"{root}/usr", layers, writable):
-        for point in _submounts("/usr"):
+        for point in syscalls.submounts("/usr"):
             if not os.path.isdir(point) or not _overlay(point, root + point, layers, writable):
                 syscalls.bind(point, root + point, readonly=True)
     else:
@@ -148,94 +146,57 @@ def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
             os.chmod(target, file.get("mode", 0o755))
 
 
-def _devices(root: str, privileged: bool, shm: str, tty: bool) -> None:
-    dev = f"{root}/dev"
-    os.makedirs(dev, exist_ok=True)
-    if privileged:
-        syscalls.bind("/dev", dev)
-    else:
-        syscalls.mount("tmpfs", dev, "tmpfs", syscalls.MS_NOSUID | syscalls.MS_STRICTATIME, "mode=755,size=65536k")
-        for name in DEVICES:
-            if os.path.exists(f"/dev/{name}"):
-                syscalls.bind(f"/dev/{name}", _make_target(root, f"/dev/{name}", f"/dev/{name}"))
-        for name, target in (("fd", ""), ("stdin", "/0"), ("stdout", "/1"), ("stderr", "/2")):
-            os.symlink(f"/proc/self/fd{target}", f"{dev}/{name}")
-        os.symlink("pts/ptmx", f"{dev}/ptmx")
-        os.mkdir(f"{dev}/pts")
-        _mount_pts(f"{dev}/pts")
-        os.mkdir(f"{dev}/shm")
-        if tty:
-            syscalls.bind(os.ttyname(0), _make_target(root, "/dev/console", os.ttyname(0)))
-    if shm and os.path.isdir(f"{dev}/shm"):
-        syscalls.bind(shm, f"{dev}/shm")
-
-
-def _mount_pts(target: str) -> None:
-    for group in (",gid=5", ""):  # a user namespace that maps no group 5 refuses it
-        try:
-            syscalls.mount("devpts", target, "devpts", syscalls.MS_NOSUID | syscalls.MS_NOEXEC, f"newinstance,ptmxmode=0666,mode=0620{group}")
-            return
-        except OSError as error:
-            if not group:
-                raise OSError(error.errno, f"mount devpts: {error}") from error
-
-
-def _proc_and_sys(root: str, own_pid_namespace: bool, privileged: bool) -> None:
-    quiet = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
-    for name in ("proc", "sys"):
-        os.makedirs(f"{root}/{name}", exist_ok=True)
-    if own_pid_namespace:
-        syscalls.mount("proc", f"{root}/proc", "proc", quiet)
-    else:
-        syscalls.bind("/proc", f"{root}/proc")
-    try:
-        syscalls.mount("sysfs", f"{root}/sys", "sysfs", quiet | (0 if privileged else syscalls.MS_RDONLY))
-    except OSError:
-        # Only the owner of the network namespace may mount a sysfs: a pod on the machine's network sees the machine's.
-        syscalls.bind("/sys", f"{root}/sys")
-        if not privileged:
-            syscalls.remount_readonly(f"{root}/sys")
-    if os.path.isdir("/sys/fs/cgroup") and os.path.isdir(f"{root}/sys/fs/cgroup"):
-        try:
-            syscalls.bind("/sys/fs/cgroup", f"{root}/sys/fs/cgroup")
-            if not privileged:
-                for point in (f"{root}/sys/fs/cgroup", *_submounts(f"{root}/sys/fs/cgroup")):
-                    syscalls.remount_readonly(point)
-        except OSError:
-            pass  # a machine without control groups
-
-
 def _volumes(root: str, mounts: list[dict[str, Any]], shared: dict[str, int]) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
         source = os.path.realpath(volume["source"])
+        failure = f'error mounting "{volume["source"]}" to rootfs at "{volume["target"]}"'
         if not os.path.exists(source):
-            raise OSError(errno.ENOENT, f'error mounting "{volume["source"]}" to rootfs at "{volume["target"]}": no such file or directory')
+            raise OSError(errno.ENOENT, f"{failure}: no such file or directory")
         # A subPath lies where other containers write.
         with beneath.opened(volume["source"]) if beneath.MARK in volume["source"] else contextlib.nullcontext(source) as pinned:
-            target = _make_target(root, volume["target"], pinned)
+            try:
+                target = _make_target(root, volume["target"], pinned)
+            except OSError as error:
+                cause = f"make mountpoint: {os.strerror(error.errno or 0).lower()}"
+                raise OSError(error.errno, f"{failure}: {cause}") from error
             if volume["target"] in shared:
                 syscalls.attach_tree(shared[volume["target"]], target)
             else:
                 syscalls.bind(pinned, target)
                 propagation = syscalls.MS_SLAVE if volume.get("propagation") == "rslave" else syscalls.MS_PRIVATE
                 syscalls.mount("", target, "", propagation | syscalls.MS_REC)
-        if volume.get("readonly"):
+        if volume.get("readonly") and volume.get("recursive"):
+            syscalls.remount_readonly_recursively(target)
+        elif volume.get("readonly"):
             syscalls.remount_readonly(target)
-            for inner in _submounts(target) if volume.get("recursive") else ():
-                syscalls.remount_readonly(inner)
+
+
+def _mount_image_volume(content: dict[str, Any], directory: str) -> str:
+    """Show an image below `directory`. Return the path that the volume's read-only bind mount takes."""
+    tree = f"{directory}/tree"
+    os.makedirs(tree)
+    if "image" in content:
+        os.makedirs(f"{directory}/root")
+        image_tree.mount(content["image"], directory, tree)
+    else:
+        write_files(tree, content["files"])
+    return inside(tree, content["sub_path"])
 
 
 def _hide(root: str, masked: list[str], readonly: list[str]) -> None:
-    for path in masked:
-        target = root + path
-        if os.path.isdir(target):
-            syscalls.mount("tmpfs", target, "tmpfs", syscalls.MS_RDONLY, "size=0k")
-        elif os.path.exists(target):
-            syscalls.bind("/dev/null", target)
+    null = inside(root, "/dev/null")
+    if not os.path.exists(null):  # A volume has taken the place of /dev.
+        null = "/dev/null"
     for path in readonly:
         if os.path.exists(root + path):
             syscalls.bind(root + path, root + path, readonly=True)
+    for path in masked:
+        target = root + path
+        if os.path.isdir(target):
+            syscalls.mount("tmpfs", target, "tmpfs", syscalls.MS_RDONLY)
+        elif os.path.exists(target):
+            syscalls.bind(null, target)
 
 
 def _lay_catalogue_image(spec: dict[str, Any]) -> None:
@@ -250,6 +211,18 @@ def _lay_catalogue_image(spec: dict[str, Any]) -> None:
     for path in tree["binds"]:
         syscalls.bind(path, _make_target(root, path, path), readonly=True)
     write_files(root, tree["files"])
+
+
+def build_for_pause(link: str) -> None:
+    """Change to a root with nothing but the system directories and /pause, which leads where `link` does."""
+    program = os.readlink(link)
+    root = os.path.dirname(link)
+    syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
+    syscalls.mount("tmpfs", root, "tmpfs", 0, "mode=755")
+    _share_directories(root, host_paths.SYSTEM_DIRECTORIES)
+    os.symlink(program, f"{root}/pause")
+    syscalls.remount_readonly(root)
+    syscalls.pivot_root(root)
 
 
 def build(spec: dict[str, Any]) -> None:
@@ -267,13 +240,16 @@ def build(spec: dict[str, Any]) -> None:
         syscalls.bind(f"{layer}/root", root, recursive=False)
     else:
         image_tree.mount(image, layer, root)
+        image_tree.clear_mount_points(root)
     syscalls.mount("", root, "", syscalls.MS_PRIVATE)
     os.chmod(root, 0o755)
     if image is None:
         _lay_catalogue_image(spec)
     mounts = [*(image_tree.volumes(image["volumes"], layer, root) if image else ()), *spec["mounts"]]
-    _proc_and_sys(root, spec["namespaces"]["pid"] is not None, spec["privileged"])
-    _devices(root, spec["privileged"], spec["shm"], spec["process"]["tty"])
+    for number, mount in enumerate(mounts):
+        if "content" in mount:
+            mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}")
+    kernel_mounts.mount_all(root, spec)
     _volumes(root, mounts, shared)
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:

@@ -12,7 +12,7 @@ from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
 from kubette.runtime import containers, events, executions, pod_network, records, sandboxes, sessions, stats, streaming
 from kubette.runtime.errors import CriError
-from kubette.stdx import clock
+from kubette.stdx import clock, tasks
 
 
 def _selected(labels: dict[str, str], selector: Any) -> bool:
@@ -157,7 +157,11 @@ class RuntimeService:
         return api_pb2.CreateContainerResponse(container_id=container_id)
 
     async def StartContainer(self, request: api_pb2.StartContainerRequest) -> api_pb2.StartContainerResponse:
-        container = self._container(request.container_id)
+        # A caller that gives up says nothing about the container, so the start runs to its end.
+        await tasks.uninterrupted(self._start(self._container(request.container_id)))
+        return api_pb2.StartContainerResponse()
+
+    async def _start(self, container: records.Container) -> None:
         self._starting.add(container.id)
         try:
             await self._containers.start(container)
@@ -166,7 +170,6 @@ class RuntimeService:
                 self._publish(container.id, container.status.sandbox_id, api_pb2.CONTAINER_STOPPED_EVENT)
         finally:
             self._starting.discard(container.id)
-        return api_pb2.StartContainerResponse()
 
     async def StopContainer(self, request: api_pb2.StopContainerRequest) -> api_pb2.StopContainerResponse:
         container = self._containers.store.get(request.container_id)

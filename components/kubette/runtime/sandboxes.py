@@ -14,7 +14,7 @@ from typing import Any
 from kubette.component_base import logs, pod_announcement
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import launch_spec, records, syscalls, units
+from kubette.runtime import launch_spec, records, syscalls, sysctls, units
 from kubette.runtime.errors import CriError
 from kubette.runtime.pod_network import PodNetwork
 from kubette.stdx import clock, files
@@ -25,6 +25,7 @@ SANDBOXES_MAX = 1000
 SHM_BYTES = 64 << 20  # docker's and containerd's default
 # A program that does nothing but wait for input, under any Linux; the second where `cat` is one name of a multi-call program.
 PAUSE_PROGRAMS = ("/usr/bin/cat", "/bin/cat", "/bin/dash", "/bin/sh")
+_CREATE_FAILED = "failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed"
 
 
 def pause_program() -> str:
@@ -135,6 +136,9 @@ class Sandboxes:
         (bundle / "pause").symlink_to(pause_program())
         places = {name: str(bundle / name) for name in ("pause", "pid_file", "error_file")}
         spec = launch_spec.sandbox(config, status.network_namespace or None, self.hostname(sandbox), places)
+        for name in spec["sysctls"]:
+            if reason := sysctls.refusal(name, spec["namespaces"]):
+                raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {reason}: unknown")
         files.write_atomic(bundle / "config.json", json.dumps(spec))
         await launch(self._init, sandbox.unit, f"cri sandbox {config.metadata.namespace}/{config.metadata.name}", bundle, "null", "journal")
         status.pid = int((bundle / "pid_file").read_text())
@@ -236,8 +240,8 @@ async def launch(init: units.Units, unit: str, description: str, bundle: Path, s
     elif failure and (bundle / "pid_file").exists():
         failure = ""  # it ran, and was over before init could look: an exit, not a failed start
     if failure:
-        text = f"failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: error during container init: {failure}"
-        raise CriError("UNKNOWN", f"failed to create containerd task: {text}: unknown")
+        text = f"unable to start container process: error during container init: {failure}"
+        raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {text}: unknown")
 
 
 def _remove_bundle(bundle: Path) -> None:

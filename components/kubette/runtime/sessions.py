@@ -14,6 +14,11 @@ from kubette.component_base import init_client
 class Session(Protocol):
     """Output, input, size, end."""
 
+    @property
+    def ends_with_input(self) -> bool:
+        """Whether the session is over when the client's input ends, although the process runs on."""
+        ...
+
     def output(self) -> AsyncIterator[tuple[str, bytes]]: ...
 
     async def write(self, data: bytes) -> None: ...
@@ -45,6 +50,10 @@ class Attached:
         self._attachment = attachment
         self._exit_code = exit_code
         self._is_input_once = is_input_once
+
+    @property
+    def ends_with_input(self) -> bool:
+        return not self._is_input_once
 
     def output(self) -> AsyncIterator[tuple[str, bytes]]:
         return self._attachment.output()

@@ -32,10 +32,14 @@ MS_SHARED = 1 << 20
 MS_STRICTATIME = 1 << 24
 MNT_DETACH = 2
 _OPEN_TREE, _MOVE_MOUNT = 428, 429  # the same numbers on every architecture
-_AT_FDCWD, _CLONE_RECURSIVELY, _FROM_DESCRIPTOR = -100, 0x8001, 4
+_AT_FDCWD = -100
+_AT_RECURSIVE = 0x8000
+_OPEN_TREE_CLONE = 1
+_FROM_DESCRIPTOR = 4
 
 PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
+PR_SET_KEEPCAPS = 8
 PR_CAPBSET_DROP = 24
 PR_SET_NO_NEW_PRIVS = 38
 
@@ -76,9 +80,10 @@ def bind(source: str, target: str, readonly: bool = False, recursive: bool = Tru
         remount_readonly(target)
 
 
-def clone_tree(source: str) -> int:
+def clone_tree(source: str, recursive: bool = True) -> int:
     """A bind mount that is nowhere yet, as a descriptor: open_tree(2)."""
-    return _check(_libc().syscall(_OPEN_TREE, _AT_FDCWD, source.encode(), _CLONE_RECURSIVELY | os.O_CLOEXEC), f"open_tree {source}")
+    flags = _OPEN_TREE_CLONE | os.O_CLOEXEC | (_AT_RECURSIVE if recursive else 0)
+    return _check(_libc().syscall(_OPEN_TREE, _AT_FDCWD, source.encode(), flags), f"open_tree {source}")
 
 
 def attach_tree(fd: int, target: str) -> None:
@@ -94,6 +99,19 @@ def remount_readonly(target: str) -> None:
         if present & bit:
             kept |= flag
     mount("", target, "", MS_BIND | MS_REMOUNT | MS_RDONLY | kept)
+
+
+def submounts(directory: str) -> list[str]:
+    """The mount points below a directory, in the order in which they were mounted."""
+    with open("/proc/self/mountinfo") as table:
+        points = [line.split()[4].encode().decode("unicode_escape") for line in table]
+    return [point for point in points if point.startswith(directory + "/")]
+
+
+def remount_readonly_recursively(target: str) -> None:
+    """Make the mount at `target` and all mounts below it read-only."""
+    for point in (target, *submounts(target)):
+        remount_readonly(point)
 
 
 def unshare(flags: int) -> None:

@@ -63,13 +63,7 @@ class Units:
 
         Whoever is cancelled meanwhile gets to know when init is ready with it: a unit can be ended when all its processes are known.
         """
-        async with tasks.Scope() as scope:
-            start = scope.start(self.call("StartTransientUnit", name=name, properties=properties))
-            try:
-                await asyncio.shield(start)
-            except asyncio.CancelledError:
-                await asyncio.wait({start})
-                raise
+        await tasks.uninterrupted(self.call("StartTransientUnit", name=name, properties=properties))
 
     async def kill(self, name: str, number: int, whom: str = "main") -> None:
         """Signal a unit; one that is gone is no error."""

@@ -4,13 +4,17 @@ A group is named by its path, as /proc/PID/cgroup shows it. What the machine has
 """
 
 import contextlib
+import math
 import os
-from dataclasses import dataclass
+import signal
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 MOUNT_POINT = Path("/sys/fs/cgroup")
 CONTROLLERS = {"cpu": "cpu", "memory": "memory", "pids": "pids", "io": "blkio"}  # with their names in version 1
 CPU_PERIOD_US = 100_000
+_MEMORY_AND_SWAP = "memory.memsw.limit_in_bytes"
 _HOSTS_NAMESPACE = 0xEFFFFFFB  # PROC_CGROUP_INIT_INO
 
 
@@ -23,26 +27,48 @@ class Limits:
     cpu_period_us: int = CPU_PERIOD_US
     memory_bytes: int = 0
     tasks: int = 0
+    cpu_shares: int = 0  # 2 to 262144, as Kubernetes counts; it takes the place of cpu_weight
+    swap_bytes: int = 0  # what may be swapped in addition, if memory is limited
+    cpus: str = ""
+    memory_nodes: str = ""
+    unified: Mapping[str, str] = field(default_factory=dict)  # further files of cgroup v2
 
     def files(self, version: int) -> dict[str, int | str]:
-        """What says so to the kernel. Memory that is limited is not swapped instead."""
-        weight = self.cpu_weight or 100
+        """The content of the cgroup's files, by name."""
+        cpuset = {"cpuset.cpus": self.cpus, "cpuset.mems": self.memory_nodes}
+        pinned = {name: value for name, value in cpuset.items() if value}
+        weight = weight_of_shares(self.cpu_shares) or self.cpu_weight or 100
         if version == 2:
             return {
                 "cpu.weight": weight,
                 "cpu.max": f"{self.cpu_quota_us or 'max'} {self.cpu_period_us}",
                 "memory.max": self.memory_bytes or "max",
-                "memory.swap.max": 0 if self.memory_bytes else "max",
+                "memory.swap.max": self.swap_bytes if self.memory_bytes else "max",
                 "pids.max": self.tasks or "max",
+                **pinned,
+                **self.unified,
             }
         return {
-            "cpu.shares": weight * 1024 // 100,
+            "cpu.shares": self.cpu_shares or weight * 1024 // 100,
             "cpu.cfs_period_us": self.cpu_period_us,
             "cpu.cfs_quota_us": self.cpu_quota_us or -1,
             "memory.limit_in_bytes": self.memory_bytes or -1,
-            "memory.swappiness": 0 if self.memory_bytes else 60,
+            _MEMORY_AND_SWAP: self.memory_bytes + self.swap_bytes if self.memory_bytes else -1,
+            "memory.swappiness": 0 if self.memory_bytes and not self.swap_bytes else 60,
             "pids.max": self.tasks or "max",
+            **pinned,
         }
+
+
+def weight_of_shares(shares: int) -> int:
+    """Convert cpu.shares to cpu.weight as runc does since 1.3.2. Zero means unset in both.
+
+    On logarithmic scales the curve is the parabola through both minima, both defaults and both maxima.
+    """
+    if shares <= 2:
+        return min(shares, 1)
+    bits = math.log2(shares)
+    return min(math.ceil(10 ** ((bits - 1) * (bits + 126) / 612)), 10_000)
 
 
 def slice_path(name: str) -> str:
@@ -54,6 +80,17 @@ def slice_path(name: str) -> str:
 def path_of(parent: str) -> str:
     """Of a group as CRI names it, by either driver."""
     return slice_path(parent) if parent.endswith(".slice") and "/" not in parent else parent
+
+
+def inherit_cpuset(directory: Path) -> None:
+    """cgroup v1: a new cpuset is empty and takes no process until it is given its parent's values."""
+    for file in (directory / "cpuset.cpus", directory / "cpuset.mems"):
+        if file.exists() and not file.read_text().strip():
+            file.write_text((directory.parent / file.name).read_text())
+
+
+def _relative(group: str) -> str:
+    return os.path.normpath(f"/{group}").lstrip("/")
 
 
 def _text(path: Path) -> str:
@@ -74,6 +111,7 @@ class Tree:
         elif mount_point:
             roots = {name: mount_point / old for name, old in CONTROLLERS.items()}
         self._roots = {name: root for name, root in roots.items() if os.access(root / "cgroup.procs", os.W_OK)}
+        self._mount_point = mount_point
         self.controllers = frozenset(self._roots)
 
     @classmethod
@@ -85,33 +123,89 @@ class Tree:
             return cls(None)
 
     def _folder(self, controller: str, group: str) -> Path:
-        return self._roots[controller] / os.path.normpath(f"/{group}").lstrip("/")
+        return self._roots[controller] / _relative(group)
 
     def folders(self, group: str) -> list[Path]:
         return sorted({self._folder(name, group) for name in self._roots})
 
+    def make_in_all_hierarchies(self, group: str) -> list[Path]:
+        """Create a container's cgroup, and return its directories. Raises OSError.
+
+        On cgroup v1 a container also needs the hierarchies that limit nothing. The JVM, for example,
+        ignores all limits unless it finds cpuset and cpuacct.
+        """
+        directories = []
+        for hierarchy in self._hierarchies():
+            directory = hierarchy
+            for name in _relative(group).split("/"):
+                directory /= name
+                directory.mkdir(exist_ok=True)
+                if self.version == 1:
+                    inherit_cpuset(directory)
+            directories.append(directory)
+        return directories
+
+    def _hierarchies(self) -> list[Path]:
+        if self.version == 2 or self._mount_point is None or not self._roots:
+            return self.folders("")
+        # A link is another name of a hierarchy with several controllers. Only cgroup v1 has `tasks`.
+        candidates = sorted(path for path in self._mount_point.iterdir() if not path.is_symlink())
+        return [path for path in candidates if os.access(path / "tasks", os.W_OK)]
+
     def make(self, group: str, limits: Limits) -> None:
-        """Or change one that is there. Raises OSError."""
+        """Create the cgroup, or change the limits of one that exists. Raises OSError."""
         for folder in self.folders(group):
             folder.mkdir(parents=True, exist_ok=True)
         if self.version == 2:
-            for parent in reversed(Path(group).parents):
-                for folder in self.folders(str(parent)):
-                    (folder / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in self._roots))
-        for name, value in limits.files(self.version).items():
-            controller = name.partition(".")[0]
-            if controller in self._roots and (file := self._folder(controller, group) / name).exists():
-                try:
-                    file.write_text(str(value))
-                except OSError as error:
-                    raise OSError(error.errno, f'failed to write "{value}" to {file}: {os.strerror(error.errno or 0).lower()}') from None
+            self._enable_controllers(group)
+        values = limits.files(self.version)
+        if "memory" in self._roots and (self._folder("memory", group) / _MEMORY_AND_SWAP).exists():
+            # The kernel refuses a memory limit above the old limit of memory and swap together.
+            self._write(group, _MEMORY_AND_SWAP, -1)
+            del values["memory.swappiness"]  # It is only needed where swap cannot be limited.
+        for name, value in values.items():
+            self._write(group, name, value)
+
+    def _enable_controllers(self, group: str) -> None:
+        """cgroup v2: give the cgroup every controller that the machine has."""
+        for root in self.folders(""):
+            available = _text(root / "cgroup.subtree_control").split()
+            change = " ".join(f"+{name}" for name in available)
+            for parent in reversed(Path(_relative(group)).parents):
+                (root / parent / "cgroup.subtree_control").write_text(change)
+
+    def _write(self, group: str, name: str, value: int | str) -> None:
+        """Skip a file that this machine's controllers do not have."""
+        if self._mount_point is None or not self._roots or "/" in name:
+            return
+        hierarchy = "" if self.version == 2 else name.partition(".")[0]
+        file = self._mount_point / hierarchy / _relative(group) / name
+        if not file.exists():
+            return
+        try:
+            file.write_text(str(value))
+        except OSError as error:
+            cause = os.strerror(error.errno or 0).lower()
+            raise OSError(error.errno, f'failed to write "{value}" to {file}: {cause}') from None
+
+    def kill(self, group: str) -> None:
+        """Send SIGKILL to every process in the cgroup and below it."""
+        if self.version == 2:
+            with contextlib.suppress(OSError):
+                self._write(group, "cgroup.kill", 1)  # Linux 5.14 has it, and it misses no fork.
+        for directory in self.folders(group)[:1]:
+            for inner, _, _ in os.walk(directory):
+                # A process outside this PID namespace is listed as 0, which would mean our own process group.
+                for pid in set(_text(Path(inner, "cgroup.procs")).split()) - {"0"}:
+                    with contextlib.suppress(OSError):
+                        os.kill(int(pid), signal.SIGKILL)
 
     def remove(self, group: str) -> None:
         """With the groups inside; those that still have a process stay."""
-        # In version 1 runc makes groups in hierarchies that we do not use.
+        # On cgroup v1 containers also have cgroups in the hierarchies that limit nothing.
         roots = {root for own in self._roots.values() for root in ([own] if self.version == 2 else own.parent.iterdir())}
         for root in roots:
-            for folder, _, _ in os.walk(root / os.path.normpath(f"/{group}").lstrip("/"), topdown=False):
+            for folder, _, _ in os.walk(root / _relative(group), topdown=False):
                 with contextlib.suppress(OSError):
                     os.rmdir(folder)
 

@@ -85,6 +85,16 @@ async def together(works: Iterable[Awaitable[object]]) -> None:
             raise outcome
 
 
+async def uninterrupted(work: Coroutine[Any, Any, object]) -> None:
+    """Run `work` to its end. If the caller is cancelled meanwhile, the cancellation is raised afterwards."""
+    task = asyncio.get_running_loop().create_task(work)
+    try:
+        await asyncio.shield(task)
+    except asyncio.CancelledError:
+        await asyncio.gather(task, return_exceptions=True)
+        raise
+
+
 async def guard(work: Callable[[], Awaitable[None]], report: Callable[[BaseException], None], pause_s: float = 1.0) -> None:
     """Run `work` for ever: report what it raises, pause, start it again."""
     while True:

@@ -1,0 +1,55 @@
+"""A pod's sysctls: which ones its namespaces isolate, and how the launcher writes them."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+
+from kubette.runtime import syscalls
+
+_OF_IPC = (
+    "kernel.msgmax",
+    "kernel.msgmnb",
+    "kernel.msgmni",
+    "kernel.sem",
+    "kernel.shmall",
+    "kernel.shmmax",
+    "kernel.shmmni",
+    "kernel.shm_rmid_forced",
+)
+
+
+def refusal(name: str, namespaces: dict[str, str | None]) -> str:
+    """Return runc's reason why the sysctl would reach beyond the pod, or an empty string."""
+    dotted = name.replace("/", ".")
+    if dotted in _OF_IPC or dotted.startswith("fs.mqueue."):
+        return "" if namespaces["ipc"] else f'sysctl "{name}" is not allowed in the hosts ipc namespace'
+    if dotted.startswith("net."):
+        return "" if namespaces["net"] else f'sysctl "{name}" not allowed in host network namespace'
+    if dotted == "kernel.domainname" and namespaces["uts"]:
+        return ""
+    return f'sysctl "{name}" is not in a separate kernel namespace'
+
+
+def write(name: str, value: str) -> None:
+    """Set a sysctl of the calling process's namespaces. Raises OSError."""
+    path = "sys/" + name.replace(".", "/")
+    with _open_proc(path) as proc:
+        fd = os.open(path, os.O_WRONLY, dir_fd=proc)
+        try:
+            os.write(fd, value.encode())
+        finally:
+            os.close(fd)
+
+
+@contextlib.contextmanager
+def _open_proc(path: str) -> Iterator[int]:
+    """Open a view of /proc in which `path` can be written."""
+    if os.statvfs(f"/proc/{path}").f_flag & os.ST_RDONLY:
+        # A machine protects the host's settings by a read-only mount on /proc/sys. This view lacks it.
+        proc = syscalls.clone_tree("/proc", recursive=False)
+    else:
+        proc = os.open("/proc", os.O_PATH)
+    try:
+        yield proc
+    finally:
+        os.close(proc)
