@@ -38,6 +38,7 @@ class Cluster:
 
     def __init__(self, client: Client, scope: Scope) -> None:
         self.client = client
+        self.metrics = metrics.Registry()
         self._scope = scope
         self._caches: dict[Resource, Informer] = {}
         self._changed = asyncio.Event()
@@ -105,8 +106,9 @@ async def running(directory: Path, *names: str) -> AsyncIterator[Cluster]:
         scope = await stack.enter_async_context(Scope())
         options = config.flag_set().parse([])
         features = FeatureGates(version.git_version())
-        scope.start(app.run_controllers(options, controllers.selected(names), client, metrics.Registry(), features))
+        cluster = Cluster(client, scope)
+        scope.start(app.run_controllers(options, controllers.selected(names), client, cluster.metrics, features))
         try:
-            yield Cluster(client, scope)
+            yield cluster
         finally:
             await scope.cancel()

@@ -88,6 +88,9 @@ async def test_the_pods_that_a_failing_job_stops_count_as_failed(tmp_path: Path)
         await cluster.until(lambda: meta.is_condition_true(cluster.get(JOBS, "j"), "Failed"))
         status = cluster.status(JOBS, "j")
         assert (status["succeeded"], status["completedIndexes"], status["failed"]) == (1, "0", 2)
+        await cluster.until(lambda: cluster.messages("BackoffLimitExceeded"))
+        finished = 'job_controller_jobs_finished_total{completion_mode="Indexed",reason="BackoffLimitExceeded",result="failed"} 1'
+        assert finished in cluster.metrics.render()
 
 
 async def test_a_pod_that_is_refused_is_not_active(tmp_path: Path) -> None:

@@ -30,6 +30,9 @@ async def handle(call: Call, subresource: str = "") -> Answer:
         created = not old
         new = copy(wanted)
         if not old:
+            if meta.uid(new):
+                # The client means an object that has been deleted since it was read.
+                raise write.precondition_failed(call, info.name, "UID", meta.uid(new), "")
             write.track_create(call, new, opts)
             return await write.create_in_update(call, new, opts)
         return await write.prepare_update(call, new, old, opts, subresource)

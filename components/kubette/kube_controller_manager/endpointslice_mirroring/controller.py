@@ -42,7 +42,7 @@ class EndpointSliceMirroringController:
             self._warn(endpoints, "InvalidIPAddress", f"Skipped {mirror.invalid} invalid IP addresses when mirroring to EndpointSlices")
         if mirror.too_many:
             limit = f"A max of {self._per_subset_max} addresses can be mirrored to EndpointSlices per Endpoints subset."
-            self._warn(endpoints, "TooManyAddressesToMirror", f"{limit} {mirror.too_many} addresses were skipped")
+            self._warn(endpoints, "TooManyAddressesToMirror", f"{limit} {mirror.too_many + mirror.invalid} addresses were skipped")
         await self._slices.write(key, mirror.changes)
         return DONE
 

@@ -46,6 +46,9 @@ def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: i
     groups = _groups(endpoints, per_subset_max, mirror)
     labels = {**meta.labels(endpoints), SERVICE_NAME: meta.name(endpoints), MANAGED_BY: MANAGER}
     annotations = {k: v for k, v in meta.annotations(endpoints).items() if k not in _OWN_ANNOTATIONS}
+    # The slices of earlier Endpoints of this name get the new owner, or the garbage collector would take them.
+    owners = [meta.controller_reference(endpoints, "v1", "Endpoints")]
+    metadata = {"labels": labels, "annotations": annotations, "ownerReferences": owners}
     unused = list(existing)
     missing = []
     for key, group in groups.items():
@@ -54,16 +57,15 @@ def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: i
             missing.append(group)
             continue
         unused.remove(held)
-        if not _says(held, group, labels, annotations):
-            mirror.changes.update.append(_rewritten(held, group, labels, annotations))
+        if not _says(held, group, metadata):
+            mirror.changes.update.append(_rewritten(held, group, metadata))
     for group in missing:
         # A slice that would be deleted is used again; what it is of cannot change, its ports can.
         held = next((one for one in unused if one["addressType"] == group.address_type), None)
         if held is not None:
             unused.remove(held)
-            mirror.changes.update.append(_rewritten(held, group, labels, annotations))
-        else:
-            metadata = {"labels": labels, "annotations": annotations}
+            mirror.changes.update.append(_rewritten(held, group, metadata))
+        elif not meta.is_being_deleted(endpoints):
             mirror.changes.create.append(new_slice(endpoints, "Endpoints", group.address_type, group.endpoints, group.ports, metadata))
     mirror.changes.delete += unused
     return mirror
@@ -105,7 +107,7 @@ def _address_type(ip: str) -> str | None:
 
 
 def _endpoint(address: Object, ready: bool) -> Object:
-    found: Object = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
+    found: Object = {"addresses": [str(ipaddress.ip_address(address["ip"]))], "conditions": {"ready": ready}}
     return found | {field: address[field] for field in ("targetRef", "nodeName", "hostname") if address.get(field)}
 
 
@@ -113,14 +115,15 @@ def _key(address_type: str, ports: Sequence[Object] | None) -> tuple[str, bytes]
     return address_type, ports_key(ports)
 
 
-def _says(held: Object, group: _Group, labels: dict[str, str], annotations: dict[str, str]) -> bool:
-    return bool(held.get("endpoints") == group.endpoints and meta.labels(held) == labels and meta.annotations(held) == annotations)
+def _says(held: Object, group: _Group, metadata: Object) -> bool:
+    has_metadata = all((held["metadata"].get(name) or None) == (value or None) for name, value in metadata.items())
+    return has_metadata and held.get("endpoints") == group.endpoints
 
 
-def _rewritten(held: Object, group: _Group, labels: dict[str, str], annotations: dict[str, str]) -> Object:
+def _rewritten(held: Object, group: _Group, metadata: Object) -> Object:
     return {
         **held,
-        "metadata": {**held["metadata"], "labels": labels, "annotations": annotations},
+        "metadata": {**held["metadata"], **metadata},
         "endpoints": group.endpoints,
         "ports": group.ports,
     }

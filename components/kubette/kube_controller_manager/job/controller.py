@@ -11,7 +11,7 @@ from kubette.client.store import by_namespace, key_of
 from kubette.component_base import version
 from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods
 from kubette.kube_controller_manager.context import Context
-from kubette.kube_controller_manager.job import backoff, finalizers, indexes, per_index, plan
+from kubette.kube_controller_manager.job import backoff, finalizers, indexes, metrics, per_index, plan
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
@@ -33,6 +33,7 @@ class JobController:
         self._expectations = expectations.Expectations()
         self._batches = PodBatches(pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock)
         self._own_writes = OwnWrites()
+        self._metrics = metrics.JobMetrics(context.registry)
         self._records: dict[str, backoff.Record] = {}
         self._jobs = context.informer(resources.JOBS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
@@ -85,15 +86,21 @@ class JobController:
         if self._own_writes.is_stale(job):
             return DONE  # The old status lacks pods that are already released. The new one brings the next sync.
         job = {"apiVersion": "batch/v1", "kind": "Job", **job}
+        began = self._clock.monotonic()
         # Asked before the pods are read: an event in between would make an old list look complete.
-        is_trusted = self._expectations.satisfied(key, self._clock.monotonic())
+        is_trusted = self._expectations.satisfied(key, began)
         selector = selectors.from_label_selector(objects.spec(job).get("selector"))
         candidates = owners.candidates(self._pods, job)
         owned = await pod_control.claim(self._client, resources.PODS, resources.JOBS, job, selector, candidates, (plan.FINALIZER,))
         record = self._records.get(key, backoff.Record())
         decided = plan.plan_job(job, owned, is_trusted, self._clock.wall(), record, self._clears_start_time)
         self._records[key] = decided.record
-        await self._carry_out(job, decided)
+        result = "error"
+        try:
+            await self._carry_out(job, decided)
+            result = "success"
+        finally:
+            self._metrics.synced(job, metrics.action_of(decided, is_trusted), result, self._clock.monotonic() - began)
         return Result(decided.check_after_s)
 
     async def _carry_out(self, job: Object, decided: plan.Plan) -> None:
@@ -106,7 +113,9 @@ class JobController:
             found["terminating"] = found.get("terminating", 0) - managed.not_deleted
         if not plan.same_status(job, found):
             shown = objects.without_zeros(found, "active", "succeeded", "failed", "completedIndexes")
-            self._own_writes.note(await self._client.update(resources.JOBS, objects.with_status(job, shown), "status"))
+            written = await self._client.update(resources.JOBS, objects.with_status(job, shown), "status")
+            self._own_writes.note(written)
+            self._metrics.status_written(job, written)
         for event in decided.events:
             self._recorder.event(job, event.type, event.reason, event.message)
         # A pod may only lose its finalizer once the status has noted its end.

@@ -1,0 +1,49 @@
+"""The stable metrics of the Job controller (pkg/controller/job/metrics)."""
+
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.component_base.metrics import Registry
+from kubette.kube_controller_manager.job import plan
+from kubette.kube_controller_manager.objects import spec, status
+
+Object = dict[str, Any]
+
+_SYNC_BUCKETS_S = tuple(0.004 * 2**doublings for doublings in range(15))
+
+
+class JobMetrics:
+    def __init__(self, registry: Registry) -> None:
+        of_sync = ("action", "completion_mode", "result")
+        self._durations = registry.histogram("job_controller_job_sync_duration_seconds", "The time it took to sync a job", of_sync, _SYNC_BUCKETS_S)
+        self._syncs = registry.counter("job_controller_job_syncs_total", "The number of job syncs", of_sync)
+        self._jobs = registry.counter("job_controller_jobs_finished_total", "The number of finished jobs", ("completion_mode", "reason", "result"))
+        self._pods = registry.counter(
+            "job_controller_job_pods_finished_total", "The number of finished Pods that are fully tracked", ("completion_mode", "result")
+        )
+
+    def synced(self, job: Object, action: str, result: str, seconds: float) -> None:
+        self._durations.observe(seconds, action, _mode(job), result)
+        self._syncs.inc(action, _mode(job), result)
+
+    def status_written(self, old: Object, new: Object) -> None:
+        for result in ("succeeded", "failed"):
+            more = status(new).get(result, 0) - status(old).get(result, 0)
+            self._pods.inc(_mode(new), result, by=max(0, more))  # An Indexed Job that shrinks loses successes.
+        for kind, result in (("Complete", "succeeded"), ("Failed", "failed")):
+            condition = meta.condition(new, kind)
+            if condition is not None and condition["status"] == "True":
+                self._jobs.inc(_mode(new), condition.get("reason", ""), result)
+
+
+def action_of(decided: plan.Plan, is_trusted: bool) -> str:
+    """Return upstream's label for what a sync did."""
+    if decided.create:
+        return "pods_created"
+    if decided.discard:
+        return "pods_deleted"
+    return "tracking" if is_trusted and not decided.delete else "reconciling"
+
+
+def _mode(job: Object) -> str:
+    return str(spec(job).get("completionMode", "NonIndexed"))
