@@ -78,7 +78,7 @@ class Agent:
         self._cluster_clock = ClusterClock(clock)
         self._rejected: set[str] = set()
         self._mount_failures: dict[str, int] = {}
-        self._allocations = Allocations(recorder)
+        self._allocations = Allocations(recorder, release)
         self._resizer = PodResizer(cri, runner, groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()
 
@@ -132,7 +132,7 @@ class Agent:
             self._runtime.pop(uid, None)
         self.housekeeping_wake.set()
 
-    def _active(self) -> list[Pod]:
+    def active(self) -> list[Pod]:
         """The pods that are admitted and not finished, with what is allocated to them."""
         return [
             self._allocations.applied(p)
@@ -143,13 +143,14 @@ class Agent:
     def _maybe_admit(self, pod: Pod) -> bool:
         """Admit a pod that is new to this kubelet, or reject it. A critical pod that does not fit preempts others."""
         held = resize.allocated(pod)
-        others = [other for other in self._active() if pod_spec.uid(other) != pod_spec.uid(pod)]
+        others = [other for other in self.active() if pod_spec.uid(other) != pod_spec.uid(pod)]
         victims: list[Pod] = []
         rejection = None
         if not pod_spec.is_deleted(pod):
             if pod_spec.is_critical(pod) and (shortages := admission.shortages(held, others, self._node.allocatable())):
                 try:
                     victims = preemption.victims(held, others, shortages)
+                    self.measures.preemptions.inc(shortages[0].resource, by=len(victims))
                 except preemption.NoVictims as error:
                     # A static pod runs all the same: the control plane must come up on a small host too.
                     rejection = None if pod_spec.is_static(pod) else admission.Rejection("UnexpectedAdmissionError", str(error))
@@ -170,6 +171,7 @@ class Agent:
     def _reject(self, pod: Pod, rejection: admission.Rejection) -> None:
         uid = pod_spec.uid(pod)
         self._rejected.add(uid)
+        self.measures.rejections.inc("OutOfExtendedResources" if "/" in rejection.reason else rejection.reason)
         self._recorder.pod(pod, WARNING, rejection.reason, rejection.message)
         inputs = self._inputs_of(pod, Termination(), is_terminal=False)
         status = pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
@@ -181,7 +183,7 @@ class Agent:
             self.statuses.set(pod, status)
 
     def _retry_resizes(self) -> None:
-        for uid in self._allocations.retry(self._active, self._node.allocatable):
+        for uid in self._allocations.retry(self.active, self._node.allocatable):
             self.workers.wake(uid)
 
     def evict(self, pod: Pod, signal: str, termination: Termination, annotations: dict[str, str] | None = None) -> None:

@@ -5,8 +5,25 @@ import re
 from collections.abc import Callable, Iterator
 
 from kubette.component_base.metrics import DEFAULT_BUCKETS, Registry
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 _START_BUCKETS = (0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
+_PULL_BUCKETS = (1, 5, 10, 20, 30, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
+# The label of an image's size, by the mebibytes up to which it holds.
+_IMAGE_SIZES = {
+    0: "N/A",
+    10: "0-10MB",
+    100: "10MB-100MB",
+    500: "100MB-500MB",
+    1 << 10: "500MB-1GB",
+    5 << 10: "1GB-5GB",
+    10 << 10: "5GB-10GB",
+    20 << 10: "10GB-20GB",
+    30 << 10: "20GB-30GB",
+    40 << 10: "30GB-40GB",
+    60 << 10: "40GB-60GB",
+    100 << 10: "60GB-100GB",
+}
 
 
 class Measures:
@@ -42,12 +59,37 @@ class Measures:
         self._groups = registry.histogram(
             "kubelet_cgroup_manager_duration_seconds", "[ALPHA] Duration in seconds for cgroup manager operations. Broken down by method.", kind
         )
+        self._worker_starts = registry.histogram(
+            "kubelet_pod_worker_start_duration_seconds", "[ALPHA] Duration in seconds from kubelet seeing a pod to starting a worker."
+        )
+        self._sandbox_starts = registry.histogram(
+            "kubelet_run_podsandbox_duration_seconds", "[ALPHA] Duration in seconds of the run_podsandbox operations.", ("runtime_handler",)
+        )
+        self._pulls = registry.histogram(
+            "kubelet_image_pull_duration_seconds", "[ALPHA] Duration in seconds to pull an image.", ("image_size_in_bytes",), _PULL_BUCKETS
+        )
+        self._last_relist = registry.gauge("kubelet_pleg_last_seen_seconds", "[ALPHA] Timestamp in seconds when PLEG was last seen active.")
+        self.started_pods = registry.counter("kubelet_started_pods_total", "[ALPHA] Cumulative number of pods started")
+        self.pod_errors = registry.counter("kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods")
+        self.started_containers = registry.counter(
+            "kubelet_started_containers_total", "[ALPHA] Cumulative number of containers started", ("container_type",)
+        )
+        self.container_errors = registry.counter(
+            "kubelet_started_containers_errors_total", "[ALPHA] Cumulative number of errors when starting containers", ("code", "container_type")
+        )
+        self.rejections = registry.counter(
+            "kubelet_admission_rejections_total", "[ALPHA] Cumulative number pod admission rejections by the Kubelet.", ("reason",)
+        )
+        self.preemptions = registry.counter(
+            "kubelet_preemptions", "[ALPHA] Cumulative number of pod preemptions by preemption resource", ("preemption_signal",)
+        )
         self._seen: dict[str, float] = {}
         self._relisted_at: float | None = None
 
     def called(self, request: str, seconds: float, failed: bool) -> None:
         """The runtime answered: `RunPodSandboxRequest` is counted as run_podsandbox."""
         words = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", request.removesuffix("Request")).lower().replace("pod_sandbox", "podsandbox")
+        words = words.replace("update_container_resources", "update_container")
         self._calls.inc(words)
         if failed:
             self._errors.inc(words)
@@ -56,6 +98,17 @@ class Measures:
     def stepped(self, seconds: float, is_first: bool) -> None:
         """A pod's worker went one step."""
         self._steps.observe(seconds, "create" if is_first else "sync")
+
+    def sandbox_ran(self, seconds: float, handler: str) -> None:
+        self._sandbox_starts.observe(seconds, handler)
+
+    def pulled(self, seconds: float, size: int) -> None:
+        label = next((label for mebibytes, label in _IMAGE_SIZES.items() if size <= mebibytes << 20), "GT100GB")
+        self._pulls.observe(seconds, label)
+
+    def worker_started(self, uid: str) -> None:
+        if uid in self._seen:
+            self._worker_starts.observe(self._now() - self._seen[uid])
 
     @contextlib.contextmanager
     def managing_groups(self, operation: str) -> Iterator[None]:
@@ -67,6 +120,7 @@ class Measures:
         if self._relisted_at is not None:
             self._intervals.observe(began - self._relisted_at)
         self._relisted_at = began
+        self._last_relist.set(int(SYSTEM_CLOCK.wall()))
         self._relists.observe(self._now() - began)
 
     def pod_seen(self, uid: str) -> None:

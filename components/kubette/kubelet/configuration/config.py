@@ -388,6 +388,22 @@ _PLAIN = {
 _NONZERO = {"port": "port", "lease_duration_s": "nodeLeaseDurationSeconds", "max_pods": "maxPods", "pulls_burst": "registryBurst"}
 
 
+def effective(config: Config) -> Object:
+    """The configuration as /configz shows it: the document, with the values in force where it leaves a field to its default."""
+    document = {name: value for name, value in config.raw.items() if name not in ("apiVersion", "kind")}
+    for attribute, name in _DURATIONS.items():
+        document[name] = flags.format_duration(getattr(config, attribute))
+    for attribute, name in (_PLAIN | _NONZERO).items():
+        if getattr(config, attribute) != "":
+            document[name] = getattr(config, attribute)
+    document.setdefault("evictionHard", config.eviction_hard)
+    document.setdefault("cpuCFSQuota", True)
+    document.setdefault("containerLogMaxSize", str(quantity.of(config.log_bytes_max, quantity.BINARY_SI)))
+    document["resolvConf"] = config.resolv_conf
+    document["serializeImagePulls"] = config.pulls_max == 1
+    return document
+
+
 def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
     """The thresholds. A table of hard ones takes the place of the defaults, unless they are to be merged."""
     hard = document.get("evictionHard") or {}

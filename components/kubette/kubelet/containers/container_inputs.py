@@ -51,6 +51,8 @@ class ContainerInputs:
         dns, warning = network_files.pod_dns(pod, node, self._config.cluster_dns, self._config.cluster_domain)
         if warning:
             self._recorder.pod(pod, WARNING, "MissingClusterDNS", f'pod: "{pod_spec.described(pod)}". {warning}')
+        for text in dns.warnings:
+            self._recorder.pod(pod, WARNING, "DNSConfigForming", text)
         return dns
 
     async def environment_of(self, pod: Object, container: Object, ips: tuple[str, ...]) -> dict[str, str]:

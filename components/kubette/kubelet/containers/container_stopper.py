@@ -24,6 +24,7 @@ from kubette.stdx.clock import Clock
 log = logs.logger(__name__)
 
 MINIMUM_GRACE_S = 2  # However long its hook took, a container has this long between SIGTERM and SIGKILL.
+HOOK_END_S = 0.5  # How long the failure of a hook that was killed with its container may take to arrive.
 _PROBE_FIELDS = {"LivenessProbe": "livenessProbe", "StartupProbe": "startupProbe"}
 
 
@@ -58,16 +59,23 @@ class ContainerStopper:
         if pod is not None:
             self._recorder.pod(pod, NORMAL, "Killing", kill.message, container.name)
         began = self._clock.monotonic()
-        if grace_s > 0:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(grace_s):
-                    await self._pre_stop(pod, spec, container)
-                    for event in after:
-                        await event.wait()
-        left_s = max(grace_s - int(self._clock.monotonic() - began), MINIMUM_GRACE_S)
-        log.v(2, "Killing container with a grace period", pod=pod_spec.key(pod) if pod else "", container=container.name, gracePeriod=left_s)
+        async with tasks.Scope() as scope:
+            # A hook that outlasts the grace period is not cancelled. It ends with its container.
+            hook = scope.start(self._pre_stop(pod, spec, container)) if grace_s > 0 else None
+            if hook is not None:
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(grace_s):
+                        await asyncio.wait([hook])
+                        for event in after:
+                            await event.wait()
+            await self._signal(container, max(grace_s - int(self._clock.monotonic() - began), MINIMUM_GRACE_S))
+            if hook is not None:
+                await asyncio.wait([hook], timeout=HOOK_END_S)
+
+    async def _signal(self, container: Container, grace_s: int) -> None:
+        log.v(2, "Killing container with a grace period", containerID=container.id, container=container.name, gracePeriod=grace_s)
         try:
-            await self._cri.stop_container(container.id, left_s)
+            await self._cri.stop_container(container.id, grace_s)
         except CriError as error:
             if error.code != "NotFound":
                 raise

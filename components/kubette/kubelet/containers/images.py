@@ -105,6 +105,8 @@ class ImageManager:
         now = self._clock.monotonic()
         self._backoff.forget(key)
         self._errors.pop(key, None)
+        if self._cri.measures is not None:
+            self._cri.measures.pulled(now - asked_at, image.size if image else 0)
         text = event_texts.pulled(self._release, wanted, now - began_at, now - asked_at, image.size if image else 0)
         self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
         return ref

@@ -1,6 +1,6 @@
 """Pure: names inside a pod: its hostname, /etc/hosts and DNS configuration (kubelet_pods.go and network/dns)."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.kubelet.pods import pod_spec
@@ -22,6 +22,7 @@ class Dns:
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = field(default=(), compare=False)  # What was left out, as DNSConfigForming events say it.
 
 
 def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, str]:
@@ -66,10 +67,10 @@ def hosts_file(pod: pod_spec.Pod, ips: tuple[str, ...], hostname: str, domain: s
 
 
 def parse_resolv_conf(text: str) -> Dns:
-    """The node's own resolver configuration; the last `search` and `options` lines count."""
+    """The node's own resolver configuration; the last `search` line counts, and `options` lines add up."""
     servers: list[str] = []
     searches: list[str] = []
-    options: list[str] = []
+    options: dict[str, str] = {}
     for line in text.splitlines():
         words = line.split("#")[0].split(";")[0].split()
         if not words:
@@ -77,10 +78,10 @@ def parse_resolv_conf(text: str) -> Dns:
         if words[0] == "nameserver" and len(words) > 1:
             servers.append(words[1])
         elif words[0] == "search":
-            searches = [word.rstrip(".") or "." for word in words[1:]]
+            searches = [word.removesuffix(".") for word in words[1:] if word != "."]
         elif words[0] == "options":
-            options = words[1:]
-    return Dns(tuple(servers), tuple(searches), tuple(options))
+            options |= {word.partition(":")[0]: word for word in words[1:]}
+    return Dns(tuple(servers), tuple(searches), tuple(options.values()))
 
 
 def pod_dns(pod: pod_spec.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domain: str) -> tuple[Dns, str]:
@@ -125,4 +126,10 @@ def _limited(dns: Dns) -> Dns:
         if len(" ".join([*searches, search])) > SEARCH_CHARACTERS_MAX:
             break
         searches.append(search)
-    return Dns(dns.servers[:NAMESERVERS_MAX], tuple(searches), dns.options)
+    servers = dns.servers[:NAMESERVERS_MAX]
+    warnings = []
+    if servers != dns.servers:
+        warnings.append(f"Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: {' '.join(servers)}")
+    if len(searches) != len(dns.searches):
+        warnings.append(f"Search Line limits were exceeded, some search paths have been omitted, the applied search line is: {' '.join(searches)}")
+    return Dns(servers, tuple(searches), dns.options, tuple(warnings))

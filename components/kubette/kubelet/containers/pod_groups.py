@@ -8,7 +8,7 @@ and a pod that asks for nothing would stand still whenever the host is busy.
 import dataclasses
 
 from kubette.kubelet.containers import container_config
-from kubette.kubelet.decisions import quality_of_service, resize
+from kubette.kubelet.decisions import admission, quality_of_service, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
@@ -35,6 +35,7 @@ class PodGroups:
         milli_cpu = given["cpu"].milli_value if "cpu" in given and period_us else 0
         return dataclasses.replace(
             limits,
+            cpu_shares=quality_of_service.cpu_shares(admission.requests_of(pod).get("cpu", 0)),
             cpu_quota_us=quality_of_service.cpu_quota_us(milli_cpu, period_us),
             memory_bytes=given["memory"].value if "memory" in given else 0,
         )

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
+from kubette.component_base.metrics import Registry
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import container_config, event_texts, lifecycle_hooks, network_files
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
@@ -25,6 +26,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.decisions.pod_actions import Kill, PodActions
+from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
@@ -74,6 +76,7 @@ class PodRunner:
         self._dns_of, self._environment_of, self._mounts_of, self._handler_of = dns_of, environment_of, mounts_of, handler_of
         self._uninterrupted = uninterrupted
         self._sandbox_ready = sandbox_ready
+        self._measures = cri.measures or Measures(Registry(), clock.monotonic)
         self._stopper = ContainerStopper(cri, recorder, clock)
         # uid -> container name -> why it waits
         self.waiting: dict[str, dict[str, tuple[str, str]]] = {}
@@ -118,11 +121,16 @@ class PodRunner:
         for name in [*actions.start_ephemeral, *actions.start_init, *actions.start]:
             container = pod_spec.find_container(pod, name)
             assert container is not None, "a plan names a container of the pod"
+            kind = "container" if name in actions.start else "init_container" if name in actions.start_init else "ephemeral_container"
             try:
+                self._check_backoff(pod, container, runtime)
+                self._measures.started_containers.inc(kind)
                 await self._start(pod, container, runtime, sandbox)
                 waiting.pop(name, None)
             except StartError as error:
                 waiting[name] = (error.reason, error.message)
+                if error.reason != "CrashLoopBackOff":
+                    self._measures.container_errors.inc(error.reason, kind)
                 retries.append(START_RETRY_S if error.retry_after_s is None else error.retry_after_s)
                 log.v(2, "Container start failed", pod=pod_spec.key(pod), container=name, err=error)
                 # A sidecar in back-off must not keep the regular containers from restarting.
@@ -153,12 +161,16 @@ class PodRunner:
 
     async def _create_sandbox(self, pod: pod_spec.Pod, config: api_pb2.PodSandboxConfig) -> _Sandbox:
         Path(config.log_directory).mkdir(parents=True, exist_ok=True)
+        self._measures.started_pods.inc()
         try:
             handler = await self._handler_of(pod)
+            began = self._clock.monotonic()
             with self._uninterrupted(pod_spec.uid(pod)):
                 sandbox_id = await self._cri.run_sandbox(config, handler)
+            self._measures.sandbox_ran(self._clock.monotonic() - began, handler)
             status = await self._cri.sandbox_status(sandbox_id)
         except (CriError, RuntimeClassError) as error:
+            self._measures.pod_errors.inc()
             text = f"Failed to create pod sandbox: {error}"
             self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
             raise StartError("CreatePodSandboxError", text) from error
@@ -170,7 +182,6 @@ class PodRunner:
     async def _start(self, pod: pod_spec.Pod, container: dict[str, Any], runtime: PodRuntime, sandbox: _Sandbox) -> None:
         """One container from image to postStart. Raises StartError."""
         name = container["name"]
-        self._check_backoff(pod, container, runtime)
         try:
             volume_images = await self._volume_images(pod, container, sandbox)
             image = await self._images.ensure(pod, container, sandbox.config)

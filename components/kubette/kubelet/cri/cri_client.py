@@ -4,8 +4,10 @@ Every call names its limit; a pull is limited by its progress, not by the clock.
 """
 
 import asyncio
+import contextlib
 import json
 from collections.abc import AsyncIterator
+from dataclasses import dataclass
 from typing import Any
 
 import grpc
@@ -29,6 +31,14 @@ class CriError(Exception):
     def __init__(self, code: str, message: str) -> None:
         super().__init__(f"rpc error: code = {code} desc = {message}")
         self.code, self.message = code, message
+
+
+@dataclass(frozen=True, slots=True)
+class ContainerDetails:
+    """`pid` is that of the container's first process where the runtime tells it as containerd does, else 0."""
+
+    status: api_pb2.ContainerStatus
+    pid: int
 
 
 def _error(error: grpc.RpcError) -> CriError:
@@ -162,13 +172,16 @@ class CriClient:
         status: api_pb2.ContainerStatus = answer.status
         return status
 
-    async def container_pid(self, container_id: str) -> int:
-        """Of its first process, where the runtime tells it as containerd does; else 0."""
+    async def container_details(self, container_id: str) -> ContainerDetails | None:
+        """None if the container is gone."""
+        request = api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True)
+        response = await self._or_gone(self._call(self._runtime.ContainerStatus, request))
+        if response is None:
+            return None
         try:
-            answer = await self._call(self._runtime.ContainerStatus, api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True))
-            return int(json.loads(answer.info["info"])["pid"])
-        except (CriError, ValueError, KeyError):
-            return 0
+            return ContainerDetails(response.status, int(json.loads(response.info["info"])["pid"]))
+        except (ValueError, KeyError):
+            return ContainerDetails(response.status, 0)
 
     async def sandbox_status(self, sandbox_id: str) -> api_pb2.PodSandboxStatus:
         answer = await self._call(self._runtime.PodSandboxStatus, api_pb2.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id))
@@ -230,7 +243,14 @@ class CriClient:
         except CriError as error:
             if error.code == "Unimplemented":
                 return []
-            raise
+        # containerd 1.6 fails the whole list when one sandbox has stopped.
+        found = []
+        for sandbox in await self.list_sandboxes():
+            if sandbox.state == api_pb2.SANDBOX_READY:
+                with contextlib.suppress(CriError):
+                    request = api_pb2.PodSandboxStatsRequest(pod_sandbox_id=sandbox.id)
+                    found.append((await self._call(self._runtime.PodSandboxStats, request)).stats)
+        return found
 
     # Images
 

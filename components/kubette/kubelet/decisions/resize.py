@@ -222,12 +222,13 @@ def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
 
 
 def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
-    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`."""
+    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`. Generation 0 is left out."""
     summary: Object = {}
     for group in ("initContainers", "containers"):
         if containers := pod["spec"].get(group):
             summary[group] = [{"name": c["name"], "resources": c.get("resources") or {}} for c in containers]
-    summary["generation"] = generation
+    if generation:
+        summary["generation"] = generation
     if error:
         summary["error"] = error
     return f"Pod resize {what}: {json.dumps(summary, separators=(',', ':'))}"

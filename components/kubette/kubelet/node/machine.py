@@ -4,6 +4,7 @@ import os
 import platform
 import socket
 import struct
+from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.kubelet.decisions.eviction import Signal
@@ -28,6 +29,38 @@ def memory_info() -> dict[str, int]:
         if words:
             fields[name] = int(words[0]) * 1024
     return fields
+
+
+@dataclass(frozen=True, slots=True)
+class Usage:
+    """What the whole machine uses. Its processors and memory are the host's."""
+
+    boot_time: float
+    cpu_s: float
+    available_bytes: int
+    usage_bytes: int
+    working_set_bytes: int
+    rss_bytes: int
+    swap_available_bytes: int
+    swap_usage_bytes: int
+
+
+def usage() -> Usage:
+    lines = {line.split()[0]: line.split()[1:] for line in _read("/proc/stat").splitlines()}
+    ticks = [int(word) for word in lines["cpu"]]
+    idle = ticks[3] + ticks[4]
+    memory = memory_info()
+    total = memory.get("MemTotal", 0)
+    return Usage(
+        boot_time=float(lines["btime"][0]),
+        cpu_s=(sum(ticks) - idle) / os.sysconf("SC_CLK_TCK"),
+        available_bytes=memory.get("MemAvailable", 0),
+        usage_bytes=total - memory.get("MemFree", 0),
+        working_set_bytes=total - memory.get("MemAvailable", 0),
+        rss_bytes=memory.get("AnonPages", 0),
+        swap_available_bytes=memory.get("SwapFree", 0),
+        swap_usage_bytes=memory.get("SwapTotal", 0) - memory.get("SwapFree", 0),
+    )
 
 
 def read(root_dir: str) -> Machine:

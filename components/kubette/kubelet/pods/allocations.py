@@ -26,8 +26,9 @@ class Allocation:
 
 
 class Allocations:
-    def __init__(self, recorder: EventRecorder) -> None:
+    def __init__(self, recorder: EventRecorder, release: tuple[int, int]) -> None:
         self._recorder = recorder
+        self._release = release
         self._by_uid: dict[str, Allocation] = {}
         self._waiting: dict[str, Pod] = {}  # The pods whose spec differs from their allocation, longest waiting first.
 
@@ -74,12 +75,13 @@ class Allocations:
                 del self._waiting[uid]
                 allocation.allocated = pod
                 allocation.progress = resize.Progress(_generation(pod))
-                self._recorder.pod(pod, NORMAL, "ResizeStarted", resize.event_text("started", pod, _generation(pod)))
+                if self._release >= (1, 35):
+                    self._tell(pod, NORMAL, "started", _generation(pod))
             elif plan.pending == allocation.pending:
                 continue
             else:
                 reason, message = plan.pending
-                self._recorder.pod(pod, WARNING, f"Resize{reason}", resize.event_text(reason, pod, _generation(pod), message))
+                self._tell(pod, WARNING, reason, _generation(pod), message)
             allocation.pending = plan.pending
             changed.append(uid)
         return changed
@@ -90,7 +92,7 @@ class Allocations:
         allocation.actuated = resize.with_resources(allocation.actuated, pod, containers)
         # Another resize may have been allocated meanwhile.
         if containers is None and allocation.progress is not None and not resize.differs(allocation.actuated, allocation.allocated):
-            self._recorder.pod(pod, NORMAL, "ResizeCompleted", resize.event_text("completed", pod, allocation.progress.generation))
+            self._tell(pod, NORMAL, "completed", allocation.progress.generation)
             allocation.progress = None
 
     def failed(self, pod: Pod, error: str) -> None:
@@ -100,7 +102,11 @@ class Allocations:
         if progress is None or progress.error == error or resize.differs(pod, allocation.allocated):
             return
         allocation.progress = resize.Progress(progress.generation, error)
-        self._recorder.pod(pod, WARNING, "ResizeError", resize.event_text("error", pod, progress.generation, error))
+        self._tell(pod, WARNING, "error", progress.generation, error)
+
+    def _tell(self, pod: Pod, severity: str, what: str, generation: int, error: str = "") -> None:
+        text = resize.event_text(what, pod, generation if self._release >= (1, 35) else 0, error)
+        self._recorder.pod(pod, severity, f"Resize{what.capitalize()}", text)
 
 
 def _generation(pod: Pod) -> int:

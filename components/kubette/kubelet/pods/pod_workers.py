@@ -201,6 +201,9 @@ class PodWorkers:
     def uids(self) -> list[str]:
         return list(self._workers)
 
+    def working(self) -> list[tuple[Pod, Phase]]:
+        return [(worker.pod, worker.phase) for worker in self._workers.values()]
+
     def statistics(self) -> dict[str, int]:
         counts = dict.fromkeys((p.value for p in Phase), 0)
         for worker in self._workers.values():
@@ -211,7 +214,9 @@ class PodWorkers:
 
     async def _run(self, uid: str, worker: _Worker) -> None:
         await self._wait_turn(uid, worker)
-        worker.started, is_first = True, True
+        worker.started = is_first = True
+        if self._measures is not None:
+            self._measures.worker_started(uid)
         while worker.termination is None:
             worker.wake.clear()
             began, lead_s = SYSTEM_CLOCK.monotonic(), cluster_time.lead_s()

@@ -1,10 +1,12 @@
-"""What cAdvisor reads from the kernel and CRI does not carry: how a container was held back by its CPU limit, and its work on disks."""
+"""What cAdvisor reads from the kernel and CRI does not carry: CPU throttling, OOM kills, processes, and the work of disks and networks."""
 
 import collections
 import contextlib
 import os
 from collections.abc import Iterator
+from pathlib import Path
 
+from kubette.kubelet.serving.exposition import counter, gauge
 from kubette.stdx import control_groups
 
 _THROTTLING = {
@@ -18,7 +20,27 @@ _DISKS = {
     "rbytes": ("container_fs_reads_bytes_total", "Cumulative count of bytes read"),
     "wbytes": ("container_fs_writes_bytes_total", "Cumulative count of bytes written"),
 }
-METRICS = {name: ("counter", meaning) for name, meaning in (*_THROTTLING.items(), *_DISKS.values())}
+METRICS = {
+    **{name: counter(meaning) for name, meaning in (*_THROTTLING.items(), *_DISKS.values())},
+    "container_cpu_system_seconds_total": counter("Cumulative system cpu time consumed in seconds."),
+    "container_cpu_user_seconds_total": counter("Cumulative user cpu time consumed in seconds."),
+    "container_file_descriptors": gauge("Number of open file descriptors for the container."),
+    "container_oom_events_total": counter("Count of out of memory events observed for the container"),
+    "container_processes": gauge("Number of processes running inside the container."),
+    "container_threads": gauge("Number of threads running inside the container"),
+}
+INTERFACE = "eth0"
+# The columns of /proc/net/dev.
+TRAFFIC = {
+    "receive_bytes": 0,
+    "receive_packets": 1,
+    "receive_errors": 2,
+    "receive_packets_dropped": 3,
+    "transmit_bytes": 8,
+    "transmit_packets": 9,
+    "transmit_errors": 10,
+    "transmit_packets_dropped": 11,
+}
 
 
 def of_container(tree: control_groups.Tree, container_id: str, pid: int) -> Iterator[tuple[str, str, float]]:
@@ -27,22 +49,73 @@ def of_container(tree: control_groups.Tree, container_id: str, pid: int) -> Iter
     has_group = container_id in group
     if has_group and (throttling := tree.throttling(group)):
         yield from ((name, "", value) for name, value in zip(_THROTTLING, throttling, strict=True))
-    for number, counted in ((has_group and tree.disk_work(group)) or _by_processes(pid)).items():
-        device = os.path.realpath(f"/sys/dev/block/{number}")
-        name = f"/dev/{os.path.basename(device)}" if os.path.exists(device) else number
-        yield from ((metric, name, counted[key]) for key, (metric, _) in _DISKS.items() if key in counted)
+    if has_group and (kills := _oom_kills(tree, group)) is not None:
+        yield "container_oom_events_total", "", kills
+    of_processes = _of_processes(pid)
+    yield from ((name, "", value) for name, value in of_processes.items() if name in METRICS)
+    # Processes count bytes, but neither operations nor devices. A machine has one disk.
+    by_device = {_device_name(number): counted for number, counted in tree.disk_work(group).items()} if has_group else {}
+    for device, counted in (by_device or {device_of("/"): of_processes}).items():
+        yield from ((metric, device, counted[key]) for key, (metric, _) in _DISKS.items() if key in counted)
 
 
-def _by_processes(pid: int) -> dict[str, dict[str, int]]:
-    """Processes count bytes, no operations and no devices: a machine has one disk. Those that have ended count with their parents."""
+def _oom_kills(tree: control_groups.Tree, group: str) -> int | None:
+    for directory in tree.folders(group):
+        with contextlib.suppress(OSError):
+            lines = (directory / ("memory.events" if tree.version == 2 else "memory.oom_control")).read_text().splitlines()
+            return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), None)
+    return None
+
+
+def _of_processes(pid: int) -> dict[str, float]:
+    """Sums over a process and its descendants, by metric or by the keys of _DISKS. Those that have ended count with their parents."""
     import psutil
 
-    total: collections.Counter[str] = collections.Counter()
-    with contextlib.suppress(psutil.Error, AttributeError):  # it has ended; or the kernel does not count, and psutil has no such method
+    total: dict[str, float] = collections.defaultdict(int)
+    try:
         first = psutil.Process(pid)
-        for process in (first, *first.children(recursive=True)):
-            with contextlib.suppress(psutil.Error):
-                counted = process.io_counters()
-                total.update(rbytes=counted.read_bytes, wbytes=counted.write_bytes)
-    disk = os.stat("/").st_dev
-    return {f"{os.major(disk)}:{os.minor(disk)}": total}
+        processes = [first, *first.children(recursive=True)]
+    except psutil.Error:
+        return {}
+    for process in processes:
+        # AttributeError: the kernel counts no I/O, and psutil then has no such method.
+        with contextlib.suppress(psutil.Error, AttributeError):
+            times = process.cpu_times()
+            total["container_cpu_user_seconds_total"] += times.user + times.children_user
+            total["container_cpu_system_seconds_total"] += times.system + times.children_system
+            total["container_processes"] += 1
+            total["container_threads"] += process.num_threads()
+            total["container_file_descriptors"] += process.num_fds()
+            counted = process.io_counters()
+            total["rbytes"] += counted.read_bytes
+            total["wbytes"] += counted.write_bytes
+    return dict(total)
+
+
+def device_of(path: str) -> str:
+    """The name of the device that holds the path."""
+    number = os.stat(path).st_dev
+    return _device_name(f"{os.major(number)}:{os.minor(number)}")
+
+
+def _device_name(number: str) -> str:
+    device = os.path.realpath(f"/sys/dev/block/{number}")
+    return f"/dev/{os.path.basename(device)}" if os.path.exists(device) else number
+
+
+def traffic(process: int | str) -> dict[str, int]:
+    """The counters that TRAFFIC names, of INTERFACE in the network of a process."""
+    with contextlib.suppress(OSError):
+        for line in Path(f"/proc/{process}/net/dev").read_text().splitlines():
+            name, _, columns = line.partition(":")
+            if name.strip() == INTERFACE:
+                return {counter_name: int(columns.split()[column]) for counter_name, column in TRAFFIC.items()}
+    return {}
+
+
+def pod_traffic(pid: int) -> dict[str, int]:
+    """As `traffic`, but nothing for a process in the machine's network."""
+    with contextlib.suppress(OSError):
+        if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
+            return traffic(pid)
+    return {}

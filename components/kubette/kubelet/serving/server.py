@@ -4,6 +4,7 @@ Every path but the local health port is authenticated and authorized. exec, atta
 through as bytes.
 """
 
+import asyncio
 import contextlib
 import functools
 import html
@@ -20,13 +21,13 @@ from kubette.client.rest import Client
 from kubette.component_base import health, http_server, logs, tls
 from kubette.component_base.metrics import Registry
 from kubette.kubelet.agent import Agent
-from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.configuration.config import Config, effective
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.serving import certificates, log_reader, tunnel
+from kubette.kubelet.serving import certificates, gauges, log_reader, stats, tunnel
 from kubette.kubelet.serving.authorization import Gatekeeper
 from kubette.kubelet.serving.stats import Statistics
 from kubette.kubelet.status import container_statuses
@@ -38,6 +39,8 @@ log = logs.logger(__name__)
 Object = dict[str, Any]
 METRICS_TYPE = "text/plain; version=0.0.4"
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+RUNTIME_METRICS_TIMEOUT_S = 2.0
+SANDBOX_IMAGE = "registry.k8s.io/pause:3.10"
 STREAMS_MAX = 512  # logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
 NOTIFIED_STREAMS_MAX = 16  # beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
 
@@ -105,13 +108,23 @@ class KubeletServer:
         return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items})
 
     async def summary(self, request: web.Request) -> web.Response:
-        found = await self._statistics.summary()
-        for pod in found["pods"]:
-            pod["volume"] = await self._agent.volume_stats(pod["podRef"]["uid"])
+        is_short = _flag(request.query.get("only_cpu_and_memory"))
+        found = await self._statistics.summary(is_short)
+        for entry in () if is_short else found["pods"]:
+            uid = entry["podRef"]["uid"]
+            volumes = (self._pods.get(uid) or {"spec": {}})["spec"].get("volumes") or ()
+            local = {volume["name"] for volume in volumes if pod_spec.is_on_node_disk(volume)}
+            stats.add_volumes(entry, await self._agent.volume_stats(uid), local)
         return _json(found)
 
     async def metrics(self, request: web.Request) -> web.Response:
-        return web.Response(text=self._metrics.render() + self._agent.volume_metrics(), headers={"Content-Type": METRICS_TYPE})
+        text = self._metrics.render() + self._agent.volume_metrics()
+        # The kubelet's own metrics matter most when the runtime is down.
+        with contextlib.suppress(CriError, TimeoutError):
+            async with asyncio.timeout(RUNTIME_METRICS_TIMEOUT_S):
+                containers = await self._cri.list_containers()
+            text += gauges.of_containers(containers) + await self._statistics.log_metrics(containers)
+        return web.Response(text=text, headers={"Content-Type": METRICS_TYPE})
 
     async def probe_metrics(self, request: web.Request) -> web.Response:
         return web.Response(text=self._agent.prober.metrics(), headers={"Content-Type": METRICS_TYPE})
@@ -120,10 +133,12 @@ class KubeletServer:
         return web.Response(text=await self._statistics.resource_metrics(), headers={"Content-Type": METRICS_TYPE})
 
     async def cadvisor_metrics(self, request: web.Request) -> web.Response:
-        return web.Response(text=await self._statistics.cadvisor_metrics(), headers={"Content-Type": METRICS_TYPE})
+        return web.Response(
+            text=await self._statistics.cadvisor_metrics(self._config.sandbox_image or SANDBOX_IMAGE), headers={"Content-Type": METRICS_TYPE}
+        )
 
     async def configz(self, request: web.Request) -> web.Response:
-        return _json({"kubeletconfig": self._config.raw})
+        return _json({"kubeletconfig": effective(self._config)})
 
     async def node_logs(self, request: web.Request) -> web.StreamResponse:
         """Files below /var/log, as upstream's file server shows them."""
@@ -338,14 +353,6 @@ def _json(body: Any) -> web.Response:
     return web.Response(body=orjson.dumps(body), content_type="application/json")
 
 
-def _register_metrics(metrics: Registry, agent: Agent, node_name: str, pleg: Pleg) -> None:
-    metrics.gauge("kubelet_node_name", "The node's name. The count is always 1.", ("node",)).set(1, node_name)
-    metrics.function("kubelet_running_pods", "Number of pods that have a running pod sandbox", lambda: agent.running()[0])
-    metrics.function("kubelet_running_containers", "Number of containers currently running", lambda: agent.running()[1])
-    metrics.function("kubelet_pod_workers", "Number of pod streams that are not finished", lambda: float(sum(agent.workers.statistics().values())))
-    metrics.function("kubelet_pleg_healthy", "1 if the pod lifecycle event generator is healthy", lambda: float(not pleg.healthy()))
-
-
 async def start(
     stack: contextlib.AsyncExitStack,
     config: Config,
@@ -358,7 +365,7 @@ async def start(
     pleg: Pleg,
 ) -> None:
     """Serve both ports until the stack is closed."""
-    _register_metrics(metrics, agent, config.node_name, pleg)
+    gauges.register(metrics, agent, pods, config.node_name, pleg)
     if config.healthz_port:
         local = web.Application()
         health.install(local, "/healthz", {"syncloop": _syncloop(pleg)})
@@ -379,7 +386,7 @@ async def start(
 
     app = web.Application(middlewares=[authorized])
     health.install(app, "/healthz", {"syncloop": _syncloop(pleg)})
-    statistics = Statistics(cri, node.machine, config.node_name, config.root_dir, SYSTEM_CLOCK)
+    statistics = Statistics(cri, node.machine, config.node_name, config.root_dir, SYSTEM_CLOCK, config.pod_logs_dir)
     handlers = KubeletServer(config, cri, agent, pods, node, metrics, statistics)
     handlers.install(app)
     if config.read_only_port:

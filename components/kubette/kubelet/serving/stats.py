@@ -1,67 +1,84 @@
-"""What containers and the node use, as `/stats/summary`, `/metrics/resource` and `/metrics/cadvisor` show it (server/stats, cri_stats_provider)."""
+"""What containers and the node use, as `/stats/summary` and `/metrics/resource` show it (server/stats, cri_stats_provider)."""
 
+import asyncio
 import contextlib
-import os
+from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.cri import api_pb2
-from kubette.kubelet.cri.cri_client import CriClient
+from kubette.kubelet.containers import container_config
+from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient
 from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_status import Machine
-from kubette.kubelet.serving import kernel_counters
-from kubette.stdx import control_groups
+from kubette.kubelet.serving import cadvisor, kernel_counters
+from kubette.kubelet.serving.exposition import Exposition, counter, gauge
+from kubette.kubelet.volumes import usage
 from kubette.stdx.clock import Clock
 
 Object = dict[str, Any]
 
-
-def _node_cpu() -> tuple[float, float]:
-    """(seconds used by all CPUs, boot time)."""
-    used, boot = 0.0, 0.0
-    ticks = os.sysconf("SC_CLK_TCK")
-    with open("/proc/stat") as file:
-        for line in file:
-            words = line.split()
-            if words[0] == "cpu":
-                numbers = [int(w) for w in words[1:]]
-                used = (sum(numbers) - numbers[3] - numbers[4]) / ticks
-            elif words[0] == "btime":
-                boot = float(words[1])
-    return used, boot
-
-
-def _memory() -> dict[str, int]:
-    fields = machine.memory_info()
-    total, available = fields.get("MemTotal", 0), fields.get("MemAvailable", 0)
-    return {"total": total, "available": available, "workingSet": total - available, "usage": total - fields.get("MemFree", 0)}
-
-
-# The columns of /proc/net/dev: bytes, packets, errors, drops; eight further on the same of what it sends.
-_TRAFFIC = {
-    f"container_network_{direction}_{what}_total": first + column
-    for direction, first in (("receive", 0), ("transmit", 8))
-    for column, what in enumerate(("bytes", "packets", "errors", "packets_dropped"))
+_RATES_MAX = 8192
+_RESOURCE_METRICS = {
+    "container_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the container in core-seconds"),
+    "container_memory_working_set_bytes": gauge("[STABLE] Current working set of the container in bytes"),
+    "container_start_time_seconds": gauge("[STABLE] Start time of the container since unix epoch in seconds"),
+    "container_swap_usage_bytes": gauge("[ALPHA] Current amount of the container swap usage in bytes."),
+    "node_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the node in core-seconds"),
+    "node_memory_working_set_bytes": gauge("[STABLE] Current working set of the node in bytes"),
+    "node_swap_usage_bytes": gauge("[ALPHA] Current swap usage of the node in bytes."),
+    "pod_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the pod in core-seconds"),
+    "pod_memory_working_set_bytes": gauge("[STABLE] Current working set of the pod in bytes"),
+    "pod_swap_usage_bytes": gauge("[ALPHA] Current amount of the pod swap usage in bytes."),
+    "resource_scrape_error": gauge("[STABLE] 1 if there was an error while getting container metrics, 0 otherwise"),
+}
+_LOG_METRIC = "kubelet_container_log_filesystem_used_bytes"
+# The fields of which a pod has the sum of its containers'.
+_SUMMED = {
+    "cpu": ("usageNanoCores", "usageCoreNanoSeconds"),
+    "memory": ("usageBytes", "workingSetBytes", "rssBytes", "pageFaults", "majorPageFaults"),
+    "swap": ("swapUsageBytes",),
 }
 
 
-def _traffic(pid: int) -> dict[str, int]:
-    """The counters that _TRAFFIC names, of eth0 in the network of a process; none if that is the machine's."""
-    with contextlib.suppress(OSError), open(f"/proc/{pid}/net/dev") as file:
-        if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
-            for name, _, rest in (line.partition(":") for line in file):
-                if name.strip() == "eth0":
-                    return {metric: int(rest.split()[column]) for metric, column in _TRAFFIC.items()}
-    return {}
-
-
 class Statistics:
-    """Reads on demand; the rate of CPU use is between two readings."""
+    """Reads on demand; the rate of CPU use is between two readings. Calls raise CriError."""
 
-    def __init__(self, cri: CriClient, machine: Machine, node_name: str, root_dir: str, clock: Clock) -> None:
-        self._clock, self._groups = clock, control_groups.Tree.of_machine()
-        self._cri, self._machine, self._node_name, self._root_dir = cri, machine, node_name, root_dir
+    def __init__(self, cri: CriClient, machine: Machine, node_name: str, root_dir: str, clock: Clock, pod_logs_dir: str = "/var/log/pods") -> None:
+        self._cri = cri
+        self._machine = machine
+        self._node_name = node_name
+        self._root_dir = root_dir
+        self._clock = clock
+        self._pod_logs_dir = pod_logs_dir
         self._last: dict[str, tuple[float, float]] = {}
+
+    async def summary(self, only_cpu_and_memory: bool = False) -> Object:
+        """The body of /stats/summary, without the pods' volumes."""
+        if len(self._last) > _RATES_MAX:
+            self._last.clear()
+        stamp = timestamps.format_time(self._clock.wall())
+        disk = {} if only_cpu_and_memory else self._disk(stamp)
+        running = {c.id: c for c in await self._cri.list_containers() if c.state == api_pb2.CONTAINER_RUNNING}
+        sandboxes = {s.id: s for s in await self._cri.list_sandboxes()}
+        pods: dict[str, Object] = {}
+        for stats in await self._cri.container_stats():
+            container = running.get(stats.attributes.id)
+            if container is None or container.pod_sandbox_id not in sandboxes:
+                continue
+            sandbox = sandboxes[container.pod_sandbox_id]
+            entry = self._container(container, stats)
+            if disk:
+                layer = stats.writable_layer
+                entry["rootfs"] = {**disk, "usedBytes": layer.used_bytes.value, "inodesUsed": layer.inodes_used.value}
+                entry["logs"] = {**disk, **await self._logs(container)}
+            pods.setdefault(sandbox.metadata.uid, _new_pod(sandbox))["containers"].append(entry)
+        for pod in pods.values():
+            _add_up(pod, disk)
+        node = self._node(stamp)
+        if disk:
+            await self._add_details(node, pods, disk)
+        return {"node": node, "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"]))}
 
     def _rate(self, key: str, at: float, used_s: float) -> int:
         """Nanocores since the last reading of the same key."""
@@ -71,186 +88,149 @@ class Statistics:
             return 0
         return max(0, int((used_s - before[1]) / (at - before[0]) * 1e9))
 
-    def _cpu(self, key: str, stats: api_pb2.CpuUsage) -> Object:
-        nanoseconds = stats.usage_core_nano_seconds.value
-        rate = stats.usage_nano_cores.value or self._rate(key, stats.timestamp / 1e9, nanoseconds / 1e9)
-        return {"time": timestamps.format_time(stats.timestamp / 1e9), "usageNanoCores": rate, "usageCoreNanoSeconds": nanoseconds}
-
-    async def summary(self) -> Object:
-        """The body of /stats/summary."""
-        containers, sandboxes = await self._cri.container_stats(), await self._cri.sandbox_stats()
-        if len(self._last) > 8192:
-            self._last.clear()
-        states = {c.id: c for c in await self._cri.list_containers()}
-        pods: dict[str, Object] = {}
-        for stats in containers:
-            labels = stats.attributes.labels
-            uid = labels.get("io.kubernetes.pod.uid", "")
-            if not uid:
-                continue
-            pod = pods.setdefault(uid, _new_pod(labels))
-            known = states.get(stats.attributes.id)
-            entry: dict[str, Any] = {
-                "name": labels.get("io.kubernetes.container.name", ""),
-                "startTime": timestamps.format_time(known.created_at / 1e9) if known else None,
-                "cpu": self._cpu(stats.attributes.id, stats.cpu),
-                "memory": _memory_entry(stats.memory),
-                "rootfs": {"time": timestamps.format_time(stats.writable_layer.timestamp / 1e9), "usedBytes": stats.writable_layer.used_bytes.value},
-            }
-            pod["containers"].append(entry)
-            pod["startTime"] = min(filter(None, [pod["startTime"], entry["startTime"]]), default=None)
-        for pod in pods.values():
-            _sum(pod)
-        for sandbox in sandboxes:
-            found = pods.get(sandbox.attributes.metadata.uid)
-            network = sandbox.linux.network
-            if found is not None and network.default_interface.name:
-                interface = network.default_interface
-                found["network"] = {
-                    "time": timestamps.format_time(network.timestamp / 1e9),
-                    "name": interface.name,
-                    "rxBytes": interface.rx_bytes.value,
-                    "rxErrors": interface.rx_errors.value,
-                    "txBytes": interface.tx_bytes.value,
-                    "txErrors": interface.tx_errors.value,
-                    "interfaces": [],
-                }
-        return {
-            "node": self._node(await self._cri.image_usage()),
-            "pods": sorted(pods.values(), key=lambda p: (p["podRef"]["namespace"], p["podRef"]["name"])),
-        }
-
-    def _node(self, images: api_pb2.FilesystemUsage) -> Object:
-        now = self._clock.wall()
-        stamp = timestamps.format_time(now)
-        used_s, boot = _node_cpu()
-        memory, disk = _memory(), os.statvfs(self._root_dir)
-        fs = {
+    def _container(self, container: api_pb2.Container, stats: api_pb2.ContainerStats) -> Object:
+        at = stats.cpu.timestamp / 1e9 or self._clock.wall()
+        stamp = timestamps.format_time(at)
+        nanoseconds = stats.cpu.usage_core_nano_seconds.value
+        rate = stats.cpu.usage_nano_cores.value or self._rate(container.id, at, nanoseconds / 1e9)
+        memory = {
             "time": stamp,
-            "availableBytes": disk.f_bavail * disk.f_frsize,
-            "capacityBytes": disk.f_blocks * disk.f_frsize,
-            "usedBytes": (disk.f_blocks - disk.f_bfree) * disk.f_frsize,
-            "inodesFree": disk.f_ffree,
-            "inodes": disk.f_files,
-            "inodesUsed": disk.f_files - disk.f_ffree,
+            "usageBytes": stats.memory.usage_bytes.value,
+            "workingSetBytes": stats.memory.working_set_bytes.value,
+            "rssBytes": stats.memory.rss_bytes.value,
+            "pageFaults": stats.memory.page_faults.value,
+            "majorPageFaults": stats.memory.major_page_faults.value,
         }
+        if stats.memory.available_bytes.value:
+            memory["availableBytes"] = stats.memory.available_bytes.value
+        return {
+            "name": container.metadata.name,
+            "startTime": timestamps.format_time(container.created_at / 1e9),
+            "cpu": {"time": stamp, "usageNanoCores": rate, "usageCoreNanoSeconds": nanoseconds},
+            "memory": memory,
+            "swap": {"time": stamp, "swapUsageBytes": stats.swap.swap_usage_bytes.value},
+        }
+
+    async def _logs(self, container: api_pb2.Container) -> Object:
+        metadata = {name: container.labels.get(f"io.kubernetes.pod.{name}", "") for name in ("name", "namespace", "uid")}
+        directory = Path(container_config.pod_log_directory({"metadata": metadata}, self._pod_logs_dir), container.metadata.name)
+        with contextlib.suppress(OSError):
+            measured = await asyncio.to_thread(usage.of_folder, directory)
+            return {"usedBytes": measured.used, "inodesUsed": measured.inodes_used}
+        return {"usedBytes": 0, "inodesUsed": 0}
+
+    def _disk(self, stamp: str) -> Object:
+        disk = usage.of_file_system(Path(self._root_dir))
+        return {
+            "time": stamp,
+            "availableBytes": disk.available,
+            "capacityBytes": disk.capacity,
+            "usedBytes": disk.used,
+            "inodesFree": disk.inodes_free,
+            "inodes": disk.inodes,
+            "inodesUsed": disk.inodes_used,
+        }
+
+    def _node(self, stamp: str) -> Object:
+        used = machine.usage()
+        rate = self._rate("node", self._clock.monotonic(), used.cpu_s)
         return {
             "nodeName": self._node_name,
-            "startTime": timestamps.format_time(boot),
-            "cpu": {"time": stamp, "usageNanoCores": self._rate("node", now, used_s), "usageCoreNanoSeconds": int(used_s * 1e9)},
-            "memory": {"time": stamp, "availableBytes": memory["available"], "usageBytes": memory["usage"], "workingSetBytes": memory["workingSet"]},
-            "fs": fs,
-            "runtime": {"imageFs": {**fs, "usedBytes": images.used_bytes.value, "inodesUsed": images.inodes_used.value}},
+            "startTime": timestamps.format_time(used.boot_time),
+            "cpu": {"time": stamp, "usageNanoCores": rate, "usageCoreNanoSeconds": int(used.cpu_s * 1e9)},
+            "memory": {
+                "time": stamp,
+                "availableBytes": used.available_bytes,
+                "usageBytes": used.usage_bytes,
+                "workingSetBytes": used.working_set_bytes,
+                "rssBytes": used.rss_bytes,
+            },
+            "swap": {"time": stamp, "swapAvailableBytes": used.swap_available_bytes, "swapUsageBytes": used.swap_usage_bytes},
         }
 
+    async def _add_details(self, node: Object, pods: dict[str, Object], disk: Object) -> None:
+        """Add the figures of disks, networks and processes."""
+        stamp = disk["time"]
+        images = await self._cri.image_usage()
+        image_fs = {**disk, "usedBytes": images.used_bytes.value, "inodesUsed": images.inodes_used.value}
+        node["fs"] = disk
+        node["runtime"] = {"imageFs": image_fs, "containerFs": image_fs}
+        if pids := machine.signals(self._root_dir).get("pid.available"):
+            node["rlimit"] = {"time": stamp, "maxpid": pids.capacity, "curproc": pids.capacity - pids.available}
+        if traffic := kernel_counters.traffic("self"):
+            counts = [traffic[f"{way}_{what}"] for way in ("receive", "transmit") for what in ("bytes", "errors")]
+            node["network"] = _network(stamp, kernel_counters.INTERFACE, counts)
+        for sandbox in await self._cri.sandbox_stats():
+            pod = pods.get(sandbox.attributes.metadata.uid)
+            if pod is None:
+                continue
+            pod["process_stats"] = {"process_count": sandbox.linux.process.process_count.value}
+            interface = sandbox.linux.network.default_interface
+            if interface.name:
+                counts = [interface.rx_bytes.value, interface.rx_errors.value, interface.tx_bytes.value, interface.tx_errors.value]
+                pod["network"] = _network(stamp, interface.name, counts)
+
     async def resource_metrics(self) -> str:
-        """The body of /metrics/resource."""
-        lines: dict[str, list[str]] = {name: [] for name in _RESOURCE_METRICS}
-        summary = await self.summary()
+        """The body of /metrics/resource. metrics-server computes its rates from the samples' timestamps."""
+        summary = await self.summary(only_cpu_and_memory=True)
+        now = self._clock.wall()
+        exposition = Exposition(_RESOURCE_METRICS)
+
+        def add(level: str, labels: dict[str, str], entry: Object) -> None:
+            exposition.add(f"{level}_cpu_usage_seconds_total", labels, entry["cpu"]["usageCoreNanoSeconds"] / 1e9, now)
+            exposition.add(f"{level}_memory_working_set_bytes", labels, entry["memory"]["workingSetBytes"], now)
+            exposition.add(f"{level}_swap_usage_bytes", labels, entry["swap"]["swapUsageBytes"], now)
+
+        add("node", {}, summary["node"])
         for pod in summary["pods"]:
-            where = f'namespace="{pod["podRef"]["namespace"]}",pod="{pod["podRef"]["name"]}"'
+            of_pod = {"namespace": pod["podRef"]["namespace"], "pod": pod["podRef"]["name"]}
+            add("pod", of_pod, pod)
             for container in pod["containers"]:
-                labels = f'{{container="{container["name"]}",{where}}}'
-                lines["container_cpu_usage_seconds_total"].append(f"{labels} {container['cpu']['usageCoreNanoSeconds'] / 1e9:.9g}")
-                lines["container_memory_working_set_bytes"].append(f"{labels} {container['memory']['workingSetBytes']}")
-                if container["startTime"]:
-                    lines["container_start_time_seconds"].append(f"{labels} {timestamps.parse_time(container['startTime']):.3f}")
-            lines["pod_cpu_usage_seconds_total"].append(f"{{{where}}} {pod['cpu']['usageCoreNanoSeconds'] / 1e9:.9g}")
-            lines["pod_memory_working_set_bytes"].append(f"{{{where}}} {pod['memory']['workingSetBytes']}")
-        node = summary["node"]
-        lines["node_cpu_usage_seconds_total"].append(f" {node['cpu']['usageCoreNanoSeconds'] / 1e9:.9g}")
-        lines["node_memory_working_set_bytes"].append(f" {node['memory']['workingSetBytes']}")
-        lines["resource_scrape_error"].append(" 0")
-        return _exposition(_RESOURCE_METRICS, lines)
+                labels = {**of_pod, "container": container["name"]}
+                add("container", labels, container)
+                exposition.add("container_start_time_seconds", labels, timestamps.parse_time(container["startTime"]))
+        exposition.add("resource_scrape_error", {}, 0)
+        return exposition.render()
 
-    async def cadvisor_metrics(self) -> str:
-        """The body of /metrics/cadvisor: what the runtime knows of each container, under cAdvisor's names."""
-        lines: dict[str, list[str]] = {name: [] for name in _CADVISOR_METRICS}
-        pids: dict[str, int] = {}  # one of each pod
-        images = {c.id: c.image.image for c in await self._cri.list_containers()}
-        for stats in await self._cri.container_stats():
-            known, key = stats.attributes.labels, stats.attributes.id
-            labels = (
-                f'{{container="{known.get("io.kubernetes.container.name", "")}",id="/kubepods/{key}",image="{images.get(key, "")}",name="{key}",'
-                f'namespace="{known.get("io.kubernetes.pod.namespace", "")}",pod="{known.get("io.kubernetes.pod.name", "")}"}}'
-            )
-            lines["container_cpu_usage_seconds_total"].append(f"{labels} {stats.cpu.usage_core_nano_seconds.value / 1e9:.9g}")
-            lines["container_memory_working_set_bytes"].append(f"{labels} {stats.memory.working_set_bytes.value}")
-            lines["container_memory_usage_bytes"].append(f"{labels} {stats.memory.usage_bytes.value}")
-            lines["container_memory_rss"].append(f"{labels} {stats.memory.rss_bytes.value}")
-            lines["container_memory_cache"].append(f"{labels} {max(stats.memory.usage_bytes.value - stats.memory.rss_bytes.value, 0)}")
-            lines["container_memory_swap"].append(f"{labels} {stats.swap.swap_usage_bytes.value}")
-            lines["container_fs_usage_bytes"].append(f"{labels} {stats.writable_layer.used_bytes.value}")
-            if pid := await self._cri.container_pid(key):
-                pids[known.get("io.kubernetes.pod.uid", "")] = pid
-                for name, device, amount in kernel_counters.of_container(self._groups, key, pid):
-                    lines[name].append((labels.replace(",id=", f',device="{device}",id=', 1) if device else labels) + f" {amount}")
-        for sandbox in await self._cri.list_sandboxes():
-            counted = _traffic(pids.get(sandbox.metadata.uid, 0)) if sandbox.state == api_pb2.SANDBOX_READY else {}
-            where = f'namespace="{sandbox.metadata.namespace}",pod="{sandbox.metadata.name}"'
-            labels = f'{{container="",id="/kubepods/{sandbox.id}",image="",interface="eth0",name="{sandbox.id}",{where}}}'
-            for name, value in counted.items():
-                lines[name].append(f"{labels} {value}")
-        lines["machine_cpu_cores"].append(f" {self._machine.cpus}")
-        lines["machine_memory_bytes"].append(f" {self._machine.memory_bytes}")
-        return _exposition(_CADVISOR_METRICS, lines)
+    async def log_metrics(self, containers: list[api_pb2.Container]) -> str:
+        """The part of /metrics that says how large the logs of the running containers are."""
+        exposition = Exposition({_LOG_METRIC: gauge("[ALPHA] Bytes used by the container's logs on the filesystem.")})
+        for container in containers:
+            if container.state == api_pb2.CONTAINER_RUNNING:
+                labels = {**cadvisor.pod_labels(container), "container": container.metadata.name, "uid": container.labels.get(POD_UID_LABEL, "")}
+                exposition.add(_LOG_METRIC, labels, (await self._logs(container))["usedBytes"])
+        return exposition.render()
+
+    async def cadvisor_metrics(self, sandbox_image: str = "") -> str:
+        """The body of /metrics/cadvisor."""
+        return await cadvisor.scrape(self._cri, self._machine, self._root_dir, sandbox_image, self._clock.wall())
 
 
-_RESOURCE_METRICS = {
-    "container_cpu_usage_seconds_total": ("counter", "Cumulative cpu time consumed by the container in core-seconds"),
-    "container_memory_working_set_bytes": ("gauge", "Current working set of the container in bytes"),
-    "container_start_time_seconds": ("gauge", "Start time of the container since unix epoch in seconds"),
-    "node_cpu_usage_seconds_total": ("counter", "Cumulative cpu time consumed by the node in core-seconds"),
-    "node_memory_working_set_bytes": ("gauge", "Current working set of the node in bytes"),
-    "pod_cpu_usage_seconds_total": ("counter", "Cumulative cpu time consumed by the pod in core-seconds"),
-    "pod_memory_working_set_bytes": ("gauge", "Current working set of the pod in bytes"),
-    "resource_scrape_error": ("gauge", "1 if there was an error while getting container metrics, 0 otherwise"),
-}
-_CADVISOR_METRICS = {
-    "container_cpu_usage_seconds_total": ("counter", "Cumulative cpu time consumed in seconds."),
-    "container_fs_usage_bytes": ("gauge", "Number of bytes that are consumed by the container on this filesystem."),
-    "container_memory_cache": ("gauge", "Number of bytes of page cache memory."),
-    "container_memory_rss": ("gauge", "Size of RSS in bytes."),
-    "container_memory_swap": ("gauge", "Container swap usage in bytes."),
-    "container_memory_usage_bytes": ("gauge", "Current memory usage in bytes, including all memory regardless of when it was accessed"),
-    "container_memory_working_set_bytes": ("gauge", "Current working set in bytes."),
-    **{name: ("counter", f"Cumulative count of {name.split('_', 3)[3].removesuffix('_total')}, {name.split('_')[2]}") for name in _TRAFFIC},
-    **kernel_counters.METRICS,
-    "machine_cpu_cores": ("gauge", "Number of logical CPU cores."),
-    "machine_memory_bytes": ("gauge", "Amount of memory installed on the machine."),
-}
+def _new_pod(sandbox: api_pb2.PodSandbox) -> Object:
+    reference = {"name": sandbox.metadata.name, "namespace": sandbox.metadata.namespace, "uid": sandbox.metadata.uid}
+    return {"podRef": reference, "startTime": timestamps.format_time(sandbox.created_at / 1e9), "containers": []}
 
 
-def _exposition(metrics: dict[str, tuple[str, str]], lines: dict[str, list[str]]) -> str:
-    text = []
-    for name, (kind, meaning) in metrics.items():
-        if lines[name]:
-            text += [f"# HELP {name} {meaning}", f"# TYPE {name} {kind}", *(f"{name}{line}" for line in lines[name])]
-    return "\n".join(text) + "\n"
-
-
-def _new_pod(labels: Any) -> Object:
-    reference = {
-        "name": labels.get("io.kubernetes.pod.name", ""),
-        "namespace": labels.get("io.kubernetes.pod.namespace", ""),
-        "uid": labels.get("io.kubernetes.pod.uid", ""),
-    }
-    return {"podRef": reference, "startTime": None, "containers": []}
-
-
-def _memory_entry(memory: api_pb2.MemoryUsage) -> Object:
-    return {
-        "time": timestamps.format_time(memory.timestamp / 1e9),
-        "usageBytes": memory.usage_bytes.value,
-        "workingSetBytes": memory.working_set_bytes.value,
-        "rssBytes": memory.rss_bytes.value,
-        "pageFaults": memory.page_faults.value,
-        "majorPageFaults": memory.major_page_faults.value,
-    }
-
-
-def _sum(pod: Object) -> None:
+def _add_up(pod: Object, disk: Object) -> None:
     """A pod uses what its containers use."""
     containers = pod["containers"]
-    for section, fields in (("cpu", ("usageNanoCores", "usageCoreNanoSeconds")), ("memory", ("usageBytes", "workingSetBytes", "rssBytes"))):
-        pod[section] = {"time": containers[0][section]["time"], **{f: sum(c[section][f] for c in containers) for f in fields}}
+    for section, fields in _SUMMED.items():
+        pod[section] = {"time": containers[0][section]["time"]}
+        for field in fields:
+            pod[section][field] = sum(container[section][field] for container in containers)
+    if disk:
+        pod["ephemeral-storage"] = dict(disk)
+        for field in ("usedBytes", "inodesUsed"):
+            pod["ephemeral-storage"][field] = sum(container["rootfs"][field] + container["logs"][field] for container in containers)
+
+
+def add_volumes(pod: Object, volumes: list[Object], local: set[str]) -> None:
+    """Add its volumes to a pod of the summary. Those named in `local` count as its ephemeral storage."""
+    pod["volume"] = volumes
+    for field in ("usedBytes", "inodesUsed"):
+        pod["ephemeral-storage"][field] += sum(volume[field] for volume in volumes if volume["name"] in local)
+
+
+def _network(stamp: str, name: str, counts: list[int]) -> Object:
+    interface = {"name": name, **dict(zip(("rxBytes", "rxErrors", "txBytes", "txErrors"), counts, strict=True))}
+    return {"time": stamp, **interface, "interfaces": [interface]}

@@ -84,7 +84,7 @@ def _terminated(container: Container) -> Object:
     state: Object = {"exitCode": container.exit_code, "reason": reason}
     if container.message:
         state["message"] = container.message
-    state["startedAt"] = timestamps.format_time(container.started_at) if container.started_at else None
+    state["startedAt"] = timestamps.format_time(container.started_at)  # 1970 if it never started, as upstream shows it
     state["finishedAt"] = timestamps.format_time(container.finished_at) if container.finished_at else None
     state["containerID"] = RUNTIME_PREFIX + container.id
     return {"terminated": state}

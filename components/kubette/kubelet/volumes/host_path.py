@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.kubelet.volumes.payloads import VolumeError
+from kubette.stdx import host_paths
 
 _CHECKS = {
     "Directory": (stat.S_ISDIR, "directory"),
@@ -19,6 +20,11 @@ _CHECKS = {
 def prepare(source: dict[str, Any]) -> Path:
     """The path to bind. Raises VolumeError, OSError."""
     path, kind = Path(source["path"]), source.get("type") or ""
+    if kind.endswith("OrCreate"):
+        substitute = Path(host_paths.locate(str(path)))
+        if substitute != path:
+            substitute.parent.mkdir(parents=True, exist_ok=True)
+        path = substitute
     if kind == "DirectoryOrCreate":
         path.mkdir(parents=True, exist_ok=True, mode=0o755)
         kind = "Directory"

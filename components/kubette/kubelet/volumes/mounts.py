@@ -15,8 +15,10 @@ def is_mount_point(path: Path) -> bool:
 def mount_tmpfs(path: Path, options: str) -> bool:
     """Mount a tmpfs; False where this user may not (an unprivileged test run). Raises OSError for anything else."""
     libc = ctypes.CDLL(None, use_errno=True)
-    if libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", 0, options.encode()) == 0:
-        return True
+    # Secrets should not reach the disk by way of swap. Kernels before 6.4 and user namespaces refuse the option.
+    for tried in (f"{options},noswap", options):
+        if libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", 0, tried.encode()) == 0:
+            return True
     code = ctypes.get_errno()
     if code in (errno.EPERM, errno.EACCES):
         return False
