@@ -3,6 +3,7 @@
 import http.server
 import json
 import os
+import re
 import shutil
 import signal
 import ssl
@@ -529,6 +530,54 @@ def test_a_resize_reaches_the_runtime_unless_it_would_kill_the_container(node: N
     entries = [*status["containerStatuses"], *status["initContainerStatuses"]]
     assert [entry["restartCount"] for entry in entries] == [0, 1]
     assert [node.in_runtime(entry).resources.linux.memory_limit_in_bytes for entry in entries] == [30 << 20, 40 << 20]
+
+
+def test_all_containers_restart_by_a_rule_and_show_why(node: Node, tmp_path: Path) -> None:
+    rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
+    command = f"test -e {tmp_path}/once && exec sleep 1000; touch {tmp_path}/once; exit 42"
+    containers = [shell("source", command, restartPolicy="Never", restartPolicyRules=rules), shell("other", "exec sleep 1000")]
+    node.create(pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never"))
+    eventually(lambda: status_of(node, "anew")["containerStatuses"][1]["restartCount"] == 1)
+    status = wait_ready(node, "anew")
+    entries = [*status["initContainerStatuses"], *status["containerStatuses"]]
+    assert [(entry["name"], entry["restartCount"]) for entry in entries] == [("init", 1), ("other", 1), ("source", 1)]
+    assert {entry["lastState"]["terminated"]["reason"] for entry in entries} == {"RestartingAllContainers"}
+
+
+def test_what_the_node_cannot_give_a_pod_is_said(node: Node) -> None:
+    node.create(
+        pod("resolvers", "true", dnsConfig={"nameservers": ["127.0.0.2", "127.0.0.3", "127.0.0.4"]}, restartPolicy="Never"),
+        pod("strict", "true", securityContext={"supplementalGroupsPolicy": "Strict"}),
+    )
+    (text,) = eventually(lambda: node.events("resolvers", "DNSConfigForming"))
+    assert text.endswith("the applied nameserver line is: 10.96.0.10 127.0.0.2 127.0.0.3")
+    assert wait_failed(node, "strict")["reason"] == "SupplementalGroupsPolicyNotSupported"
+    node.api("PATCH", "/api/v1/nodes/n1", {"spec": {"unschedulable": True}})
+    eventually(lambda: node.events("n1", "NodeNotSchedulable"))
+
+
+def test_metrics_have_upstreams_names_and_labels(node: Node) -> None:
+    node.create(pod("measured", "exec sleep 1000", container={"resources": {"limits": {"memory": "64Mi"}}}, annotations={"fake/disk-bytes": "5000"}))
+    wait_ready(node, "measured")
+    where = 'namespace="default",pod="measured"}'
+    expected = {
+        "/metrics": [
+            r'kubelet_running_containers{container_state="running"} [1-9]',
+            r'kubelet_started_containers_total{container_type="container"} ',
+        ],
+        "/metrics/resource": [rf'container_memory_working_set_bytes{{container="main",{where} 10485760 \d{{13}}$'],
+        "/metrics/cadvisor": [
+            rf'container_spec_memory_limit_bytes{{container="main",.*{where} 67108864$',
+            rf'container_cpu_usage_seconds_total{{container="",cpu="total",.*{where} ',
+            r'container_memory_working_set_bytes{container="",id="/",',
+        ],
+    }
+    for path, patterns in expected.items():
+        text = node.ask(path)[1]
+        assert [pattern for pattern in patterns if not re.search(f"^{pattern}", text, re.MULTILINE)] == []
+    (entry,) = [one for one in json.loads(node.ask("/stats/summary")[1])["pods"] if one["podRef"]["name"] == "measured"]
+    assert entry["ephemeral-storage"]["usedBytes"] == 5000 + entry["containers"][0]["logs"]["usedBytes"]
+    assert json.loads(node.ask("/configz")[1])["kubeletconfig"]["syncFrequency"] == "1m0s"
 
 
 def test_disk_pressure_evicts_the_biggest_writer_first_and_keeps_new_pods_out(node: Node) -> None:

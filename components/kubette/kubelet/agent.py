@@ -17,7 +17,7 @@ from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_resizer import PodResizer
 from kubette.kubelet.containers.pod_runner import PodRunner
-from kubette.kubelet.cri.cri_client import CriClient
+from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
 from kubette.kubelet.measures import Measures
@@ -270,6 +270,7 @@ class Agent:
             resize=(resize.PENDING, *allocation.pending) if allocation and allocation.pending else None,
             resize_progress=allocation.progress if allocation else None,
             actuated=allocation.actuated if allocation and allocation.progress else None,
+            has_recursive_read_only=self._node.abilities.has_recursive_read_only or not self._node.runtime_conditions,
             shows_stop_signal=self._features["ContainerStopSignals"],
         )
 
@@ -383,7 +384,11 @@ class Agent:
         self._set_status(pod, runtime, termination)
         # A second is the least that a pod gets, so that its preStop hooks at least begin.
         grace_s = max(1, pod_spec.grace_period_s(pod) if termination.grace_s is None else termination.grace_s)
-        await self._runner.kill(self.shown(pod), runtime, grace_s)
+        try:
+            await self._runner.kill(self.shown(pod), runtime, grace_s)
+        except CriError as error:
+            self._recorder.pod(pod, WARNING, "FailedKillPod", f"error killing pod: {error}")
+            raise
         runtime = await self._look(uid)
         if runtime.running():
             raise RuntimeError(f"detected running containers after a successful KillPod, CRI violation: {[c.name for c in runtime.running()]}")

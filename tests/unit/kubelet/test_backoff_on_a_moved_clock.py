@@ -16,3 +16,11 @@ def test_a_container_waits_from_its_end_whichever_clock_stamped_that(runtime_beh
     backoff, start = KeyedBackoff(), 1.8e9
     assert restart_delay_s(backoff, "key", [attempt(start - 5, start - 1)], start, LEAD_S) == 0
     assert restart_delay_s(backoff, "key", [attempt(start, start + 30)], start + 31, LEAD_S) == 9
+
+
+def test_a_clock_that_is_set_back_does_not_lengthen_the_wait() -> None:
+    backoff, ahead = KeyedBackoff(), 1.8e9
+    attempts = [Container("id", "app", ContainerState.EXITED, created_at=ahead, finished_at=ahead + 1)]
+    assert restart_delay_s(backoff, "key", attempts, ahead + 1) == 0
+    assert restart_delay_s(backoff, "key", attempts, ahead - 7200) == 10
+    assert restart_delay_s(backoff, "key", attempts, ahead - 7190) == 0

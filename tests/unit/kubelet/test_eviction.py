@@ -68,3 +68,31 @@ def test_a_container_has_its_own_limit_within_the_pods() -> None:
         'Container web exceeded its local ephemeral storage limit "2Mi". ',
     )
     assert not local_storage.is_limited(pod(volumes=[{"name": "free", "emptyDir": {}}]))
+
+
+@pytest.mark.parametrize(
+    ("resource", "order"),
+    [
+        ("ephemeral-storage", ["unknown", "big", "small", "important", "within"]),
+        ("inodes", ["unknown", "within", "big", "small", "important"]),
+        ("pids", ["unknown", "within", "big", "small", "important"]),
+    ],
+)
+def test_pods_are_ranked_by_request_priority_and_use(resource: str, order: list[str]) -> None:
+    pods = {
+        "within": pod(container("web", resources={"requests": {"ephemeral-storage": "1Gi"}})),
+        "important": pod(priority=10),
+        "small": pod(),
+        "big": pod(),
+        "unknown": pod(priority=10),
+        "critical": pod(priority=2_000_000_000),
+    }
+    for name, one in pods.items():
+        one["metadata"]["uid"] = name
+    usage = {"within": 900, "important": 800, "small": 1, "big": 700, "critical": 1000}
+    assert [one["metadata"]["uid"] for one in eviction.rank(pods.values(), resource, usage)] == order
+
+
+def test_a_percentage_is_shown_as_an_amount_and_inodes_name_no_container() -> None:
+    text = eviction.message(eviction.Threshold("nodefs.inodesFree", "5%"), 1024, pod(), {"web": 7}, 30_001)
+    assert text == "The node was low on resource: inodes. Threshold quantity: 1500, available: 1024. "

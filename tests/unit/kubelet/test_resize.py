@@ -6,6 +6,8 @@ import pytest
 
 from kubette.kubelet.decisions import resize
 from kubette.kubelet.decisions.pod_actions import PodActions
+from kubette.kubelet.pods.allocations import Allocations
+from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.kubelet.status.pod_status import compute_status
 from kubette.kubelet.status.status_patch import status_patch
@@ -76,3 +78,34 @@ def test_what_does_not_fit_waits_with_the_reason(cpu: str, pending: tuple[str, s
 
 def test_the_class_of_service_that_the_server_shows_is_left_alone() -> None:
     assert status_patch({"qosClass": "Burstable"}, {"qosClass": "BestEffort", "phase": "Running"}) == {"phase": "Running"}
+
+
+def test_a_deferred_resize_of_higher_priority_gets_the_room_first() -> None:
+    def named(uid: str, cpu: str, priority: int = 0) -> dict[str, Any]:
+        made = pod(asks(cpu), priority=priority)
+        made["metadata"]["uid"] = uid
+        return made
+
+    allocations = Allocations(EventRecorder(None, "node"), (1, 36))
+    pods = [named("low", "100m"), named("high", "100m", 5), named("big", "1700m")]
+    for one in pods:
+        allocations.admit(one)
+
+    def retry() -> list[str]:
+        allocations.retry(lambda: map(allocations.applied, pods), lambda: ALLOCATABLE)
+        return [allocations.applied(one)["spec"]["containers"][0]["resources"]["requests"]["cpu"] for one in pods[:2]]
+
+    allocations.desire(named("low", "1500m"))
+    allocations.desire(named("high", "1500m", 5))
+    assert retry() == ["100m", "100m"]
+    pods.pop()
+    assert retry() == ["100m", "1500m"]
+
+
+def test_new_limits_of_the_pod_reach_the_containers_that_have_none() -> None:
+    def limited(memory: str) -> dict[str, Any]:
+        return pod(asks("1"), container("free"), resources={"limits": {"memory": memory}, "requests": {"memory": memory}})
+
+    status = compute_status(limited("128Mi"), runtime(ran("web"), ran("free")), Inputs(now=0, release=(1, 36)))
+    found = resize.plan({**limited("256Mi"), "status": status}, list, ALLOCATABLE)
+    assert found.changes == [resize.Change("free", restarts=False)]

@@ -130,7 +130,11 @@ class ContainerInputs:
                 )
             source = sub_path_of(volume, sub_path) if sub_path else volume
             is_read_only = bool(mount.get("readOnly")) or mount["name"] in read_only
-            to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+            recursion = mount.get("recursiveReadOnly")
+            to_the_ground = recursion in ("Enabled", "IfPossible") and self._node.abilities.has_recursive_read_only
+            if recursion == "Enabled" and not to_the_ground:
+                cause = f'volume "{mount["name"]}" requested recursive read-only mode, but it is not supported by the runtime'
+                raise StartError("CreateContainerConfigError", f"failed to resolve recursive read-only mode: {cause}")
             mounts.append(BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", to_the_ground))
         directory = Path(self._config.root_dir) / "pods" / uid
         if not any(m.container_path.rstrip("/") == ETC_HOSTS for m in mounts):

@@ -46,6 +46,10 @@ class Abilities:
     handlers: tuple[tuple[str, bool, bool], ...] = ()
     strict_groups: bool = False
 
+    @property
+    def has_recursive_read_only(self) -> bool:
+        return any(read_only for _, read_only, _ in self.handlers)
+
 
 @dataclass(frozen=True, slots=True)
 class Sandbox:

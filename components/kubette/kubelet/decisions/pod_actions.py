@@ -175,6 +175,10 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
             continue
         if latest is None or latest.state in (ContainerState.CREATED, ContainerState.UNKNOWN):
             if latest is not None and latest.state is ContainerState.UNKNOWN:
+                if not _may_restart(pod, container):
+                    actions.kill_pod = True
+                    actions.start_init.clear()
+                    return False
                 actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
             actions.start_init.append(name)
             return False

@@ -49,6 +49,7 @@ class NodeAgent:
         self.runtime_version = ""
         self._runtime_failure = ""
         self._pod_cidr = ""
+        self._is_cordoned = False
         self._extended: dict[str, str] = {}
         self._images: tuple[Object, ...] = ()
         self._reporter = NodeReporter(config, client, recorder, clock) if client else None
@@ -73,6 +74,7 @@ class NodeAgent:
                     given = self._pod_cidr
                     log.info("Updating runtime config through cri with podcidr", CIDR=given)
                 self._state.runtime_conditions = await self._cri.status()
+                self._state.abilities = self._cri.abilities
                 self._runtime_failure = ""
             except CriError as error:
                 self._runtime_failure = "container runtime is down"
@@ -95,6 +97,11 @@ class NodeAgent:
         if extended != self._extended:
             self._extended = extended
             self._state.changed.set()
+        is_cordoned = bool((node.get("spec") or {}).get("unschedulable"))
+        if is_cordoned != self._is_cordoned:
+            self._is_cordoned = is_cordoned
+            reason = "NodeNotSchedulable" if is_cordoned else "NodeSchedulable"
+            self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
         cidr = (node.get("spec") or {}).get("podCIDR") or ""
         if cidr and cidr != self._pod_cidr:
             self._pod_cidr = cidr

@@ -7,13 +7,16 @@ from typing import Any
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
+from kubette.component_base import version
 from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
 from kubette.kubelet.node import machine, node_status
 
 Object = dict[str, Any]
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
+NO_STRICT_GROUPS = admission.Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
 
 
 class NodeState:
@@ -28,6 +31,7 @@ class NodeState:
         self.reserved = config.system_reserved, config.kube_reserved
         self.informer = Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
         self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # by node_agent
+        self.abilities = Abilities()  # by node_agent
         self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
         self.evicting = eviction.PressureState(config.pressure_transition_s)  # likewise, of the thresholds that evict
         self.shutting_down = False  # by node_shutdown
@@ -55,5 +59,9 @@ class NodeState:
         """Why the pod cannot run here beside the others."""
         if self.shutting_down:
             return SHUTTING_DOWN
+        is_strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
+        # Until the runtime has answered, nothing is known of its abilities.
+        if is_strict and self.runtime_conditions and not self.abilities.strict_groups and version.major_minor() >= (1, 33):
+            return NO_STRICT_GROUPS
         node = self.registered() or {"metadata": {"name": self.name, "labels": self.labels()}}
         return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)

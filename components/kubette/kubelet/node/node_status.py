@@ -86,7 +86,7 @@ def allocatable(machine: Machine, max_pods: int, reserved: Iterable[Mapping[str,
         **total,
         "cpu": str(quantity.of_milli(max(cpu, 0))),
         "memory": f"{max(memory, 0) // 1024}Ki",
-        "ephemeral-storage": str(max(disk, 0)),
+        "ephemeral-storage": total["ephemeral-storage"] if disk == machine.disk_bytes else str(max(disk, 0)),
     }
 
 

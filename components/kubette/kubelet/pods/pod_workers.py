@@ -232,6 +232,7 @@ class PodWorkers:
             after_s = outcome.after_s if isinstance(outcome, SyncOutcome) and outcome.after_s is not None else self._resync_s
             await _wait(worker.wake, cluster_time.less_skipped(min(after_s, self._resync_s), cluster_time.lead_s() - lead_s))
         termination = worker.termination
+        assert termination is not None, "the loop ends only when the pod terminates"
         worker.phase = Phase.TERMINATING
         await self._until_done(worker, lambda: self._syncer.sync_terminating_pod(worker.pod, termination))
         worker.phase = Phase.TERMINATED

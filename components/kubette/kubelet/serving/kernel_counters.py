@@ -3,7 +3,7 @@
 import collections
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from kubette.kubelet.serving.exposition import counter, gauge
@@ -54,7 +54,8 @@ def of_container(tree: control_groups.Tree, container_id: str, pid: int) -> Iter
     of_processes = _of_processes(pid)
     yield from ((name, "", value) for name, value in of_processes.items() if name in METRICS)
     # Processes count bytes, but neither operations nor devices. A machine has one disk.
-    by_device = {_device_name(number): counted for number, counted in tree.disk_work(group).items()} if has_group else {}
+    disks = tree.disk_work(group) if has_group else {}
+    by_device: dict[str, Mapping[str, float]] = {_device_name(number): counted for number, counted in disks.items()}
     for device, counted in (by_device or {device_of("/"): of_processes}).items():
         yield from ((metric, device, counted[key]) for key, (metric, _) in _DISKS.items() if key in counted)
 

@@ -53,6 +53,7 @@ class Inputs:
     resize_progress: Progress | None = None  # a resize that is allocated, but not yet carried out
     actuated: Pod | None = None  # the pod with the resources that its running containers have, if these are not the allocated ones
     disruption_message: str = ""  # of the DisruptionTarget condition, if it differs from the pod's message
+    has_recursive_read_only: bool = True  # whether the runtime can make such mounts
 
 
 def unknown_end(message: str = _NOT_LOCATED) -> Object:
@@ -71,7 +72,7 @@ def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inpu
         _apply_waiting(pod, spec, status, runtime, inputs)
         if group is not Group.EPHEMERAL:
             _ready_and_started(spec, status, attempts, inputs, init=group is Group.INIT)
-        if inputs.release >= (1, 31) and (mounts := _volume_mounts(spec)):
+        if inputs.release >= (1, 31) and (mounts := _volume_mounts(spec, inputs)):
             status["volumeMounts"] = mounts
         if inputs.release >= (1, 33) and attempts:
             _resources(spec, status, inputs.actuated)
@@ -184,12 +185,12 @@ def _ready_and_started(spec: Object, status: Status, attempts: list[Container], 
         status["ready"] = started and inputs.ready.get(container_id, not spec.get("readinessProbe"))
 
 
-def _volume_mounts(spec: Object) -> list[Object]:
+def _volume_mounts(spec: Object, inputs: Inputs) -> list[Object]:
     mounts = []
     for mount in spec.get("volumeMounts") or []:
         entry = {"name": mount["name"], "mountPath": mount["mountPath"]}
         if mount.get("readOnly"):
-            to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+            to_the_ground = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and inputs.has_recursive_read_only
             entry |= {"readOnly": True, "recursiveReadOnly": "Enabled" if to_the_ground else "Disabled"}
         mounts.append(entry)
     return mounts
