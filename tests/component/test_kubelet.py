@@ -536,9 +536,18 @@ def test_all_containers_restart_by_a_rule_and_show_why(node: Node, tmp_path: Pat
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
     command = f"test -e {tmp_path}/once && exec sleep 1000; touch {tmp_path}/once; exit 42"
     containers = [shell("source", command, restartPolicy="Never", restartPolicyRules=rules), shell("other", "exec sleep 1000")]
-    node.create(pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never"))
-    eventually(lambda: status_of(node, "anew")["containerStatuses"][1]["restartCount"] == 1)
-    status = wait_ready(node, "anew")
+    body = pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never")
+    del body["spec"]["nodeName"], body["spec"]["automountServiceAccountToken"]
+    manifest = node.manifests / "anew.yaml"
+    manifest.write_text(json.dumps(body))
+
+    def restarted() -> Any:
+        status = {one["metadata"]["name"]: one for one in json.loads(node.ask("/pods")[1])["items"]}["anew-n1"]["status"]
+        assert all(entry["ready"] and entry["restartCount"] for entry in status["containerStatuses"])
+        return status
+
+    status = eventually(restarted)
+    manifest.unlink()
     entries = [*status["initContainerStatuses"], *status["containerStatuses"]]
     assert [(entry["name"], entry["restartCount"]) for entry in entries] == [("init", 1), ("other", 1), ("source", 1)]
     assert {entry["lastState"]["terminated"]["reason"] for entry in entries} == {"RestartingAllContainers"}
