@@ -36,13 +36,18 @@ def become(process: dict[str, Any]) -> None:
         syscalls.prctl(syscalls.PR_SET_NO_NEW_PRIVS, 1)
 
 
-def become_pause() -> None:
-    """Become the user of upstream's pause image where that id exists, and give up all capabilities."""
+def pause_user() -> int:
+    """The user of upstream's pause image where that id exists, and otherwise root."""
+    return PAUSE_ID if id_maps.is_mapped(PAUSE_ID) and id_maps.is_mapped(PAUSE_ID, "gid_map") else 0
+
+
+def become_pause(user: int) -> None:
+    """Change to the user, and make sure that the next program has no capabilities."""
     _bound(0)
-    if id_maps.is_mapped(PAUSE_ID) and id_maps.is_mapped(PAUSE_ID, "gid_map"):
-        os.setgroups([PAUSE_ID])
-        os.setgid(PAUSE_ID)
-        os.setuid(PAUSE_ID)
+    if user:
+        os.setgroups([user])
+        os.setgid(user)
+        os.setuid(user)
 
 
 def drop_as_exec_would() -> None:

@@ -47,6 +47,11 @@ class ExecError(LaunchError):
         os._exit(EXEC_REFUSED)
 
 
+def _describe(error: OSError) -> str:
+    cause = error.strerror or str(error)
+    return f"{error.filename}: {cause.lower()}" if error.filename else cause
+
+
 def _read(path: str) -> dict[str, Any]:
     with open(path) as file:
         value: dict[str, Any] = json.load(file)
@@ -217,6 +222,7 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
             socket.sethostname(spec["hostname"])
         _apply_sysctls(spec["default_sysctls"], spec["sysctls"])
         if spec["kind"] == "sandbox":
+            report = _move(report, 10)  # Pause needs the low descriptors.
             _pause(spec, report)
         if process["tty"]:
             _controlling_terminal(0)
@@ -233,7 +239,7 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
     except LaunchError as error:
         os.write(report, str(error).encode())
     except OSError as error:
-        os.write(report, (error.strerror or str(error)).encode())
+        os.write(report, _describe(error).encode(errors="replace"))
     except Exception as error:
         os.write(report, f"{type(error).__name__}: {error}".encode())
     os._exit(EXEC_FAILED)
@@ -248,19 +254,19 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     if spec["process"]["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):
             _write("/proc/self/oom_score_adj", str(spec["process"]["oom_score_adj"]))
-    read, write = os.pipe()
-    os.dup2(read, 0)
-    os.dup2(write, 3)  # held by the process itself: the pipe never ends
     null = os.open("/dev/null", os.O_RDWR)
-    os.dup2(null, 1)
-    os.dup2(null, 2)
-    report = _move(report, 10)
-    close_others(report, first=4)
-    os.set_inheritable(report, False)
-    os.chdir("/")
     program = spec["pause"]
     if spec["namespaces"]["pid"]:
         program = _confine_pause(program)
+    read, write = os.pipe()
+    os.dup2(read, 0)
+    os.dup2(null, 1)
+    os.dup2(null, 2)
+    os.dup2(write, 3)  # held by the process itself: the pipe never ends
+    os.set_inheritable(3, True)
+    close_others(report, first=4)
+    os.set_inheritable(report, False)
+    os.chdir("/")
     os.execve(program, ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
 
 
@@ -271,9 +277,10 @@ def _confine_pause(link: str) -> str:
     """
     from kubette.runtime import rootfs
 
+    user = identity.pause_user()  # The new root has no /proc to tell it.
     syscalls.unshare(syscalls.CLONE_NEWNS)
     rootfs.build_for_pause(link)
-    identity.become_pause()
+    identity.become_pause(user)
     return "/pause"
 
 
@@ -319,7 +326,7 @@ def create(spec_path: str) -> int:
         _enter_namespaces(spec["namespaces"])
         pid = os.fork()
     except OSError as error:
-        _write(spec["error_file"], error.strerror or str(error))
+        _write(spec["error_file"], _describe(error))
         return 1
     if pid == 0:
         os.close(read)
