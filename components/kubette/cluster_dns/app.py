@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import random
+import socket
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -11,12 +13,14 @@ from aiohttp import web
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
-from kubette.cluster_dns import server
+from kubette.cluster_dns import names, plugin_options, server
+from kubette.cluster_dns.cache import Cache
 from kubette.cluster_dns.corefile import CorefileError, Directive, Server, parse
+from kubette.cluster_dns.forwarder import Forwarder
 from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.cluster_dns.resolver import Forwarder, Resolver
-from kubette.cluster_dns.zone import Zone
+from kubette.cluster_dns.resolver import Resolver
+from kubette.cluster_dns.zone import Object, Options, Zone
 from kubette.component_base import config_file, http_server, logs
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry
@@ -28,7 +32,6 @@ _HEALTH, _READY, _METRICS = ":8080", ":8181", ":9153"
 log = logs.logger(__name__)
 
 _RELOAD_S = 30.0  # the plugin's default interval
-_DEFAULT_TTL_S = 5  # CoreDNS's, where the Corefile names none
 
 
 async def serve(options: Any) -> None:
@@ -41,25 +44,26 @@ async def _serve_corefile(options: Any) -> None:
     """Serve until the Corefile changes."""
     block = _read(options.conf)
     port = int(options.dns_port or block.port)
-    kubernetes = block.directives.get("kubernetes")
-    domain = kubernetes.arguments[0].rstrip(".") if kubernetes and kubernetes.arguments else "cluster.local"
-    zone, registry = Zone(domain), Registry()
-    metrics = QueryMetrics(registry)
-    forwarder = _forwarder(block, metrics)
-    ttl = int((kubernetes.option("ttl") or [str(_DEFAULT_TTL_S)])[0]) if kubernetes else _DEFAULT_TTL_S
-    stubs = {stub.zone.lower().rstrip("."): made for stub in block.stubs if (made := _forwarder(stub, metrics))}
-    resolver = Resolver(zone, forwarder, ttl, metrics, random.Random(), stubs, _hosts(block), "log" in block.directives)
+    registry = Registry()
+    try:
+        plugin = _kubernetes(block)
+        resolver = _resolver(block, plugin, QueryMetrics(registry))
+    except CorefileError as error:
+        raise StartupError(str(error)) from error
+    for directive in block.directives.values():
+        for option in plugin_options.without_effect(directive):
+            log.warning("Option in the Corefile has no effect", plugin=directive.name, option=option)
     async with contextlib.AsyncExitStack() as stack:
         scope = await stack.enter_async_context(Scope())
-        informers = await _informers(stack, zone, kubernetes)
+        informers = await _informers(stack, plugin, block.directives.get("kubernetes"))
         for name, default, app in (
             ("health", _HEALTH, _text_app("/health", lambda: "OK")),
             ("ready", _READY, _text_app("/ready", lambda: "OK" if all(i.has_synced for i in informers) else None)),
             ("prometheus", _METRICS, _text_app("/metrics", registry.render)),
         ):
-            directive = block.directives.get(name)
-            if directive is not None:
-                host, http_port = http_server.split_host_port(directive.arguments[0] if directive.arguments else default)
+            if name in block.directives:
+                arguments = block.directives[name].arguments
+                host, http_port = http_server.split_host_port(arguments[0] if arguments else default)
                 await stack.enter_async_context(http_server.serving(app, host, http_port))
         for informer in informers:
             scope.start(informer.run(), f"informer {informer.resource.resource}")
@@ -67,7 +71,7 @@ async def _serve_corefile(options: Any) -> None:
         for informer in informers:
             await informer.wait_synced()
         await stack.enter_async_context(server.serving(resolver, scope, "0.0.0.0", port))
-        if "loop" in block.directives and forwarder is not None:
+        if "loop" in block.directives and "forward" in block.directives:
             scope.start(_detect_loop(resolver), "loop detection")
         if "reload" not in block.directives:
             await scope.wait()
@@ -91,7 +95,9 @@ async def _until_changed(path: Path) -> None:
         await asyncio.sleep(_RELOAD_S)
         try:
             if path.read_bytes() != before:
-                _hosts(parse(config_file.read_text(path)))  # what cannot be read must not replace what can
+                # A Corefile that cannot be served must not replace one that can.
+                block = parse(config_file.read_text(path))
+                _resolver(block, _kubernetes(block), QueryMetrics(Registry()))
                 return
         except (OSError, ConfigFileError, CorefileError, ValueError, StartupError) as error:
             log.error("Corefile changed but reload failed", err=error)
@@ -106,15 +112,68 @@ def _read(path: str) -> Server:
         raise StartupError(str(error)) from error
 
 
+def _kubernetes(block: Server) -> plugin_options.Kubernetes:
+    directive = block.directives.get("kubernetes")
+    if directive is None:
+        # Every name is missing from this zone and goes on to the next plugin.
+        return plugin_options.Kubernetes(Zone("cluster.local", options=Options(other_zones=(), fallthrough=("",))))
+    plugin = plugin_options.kubernetes(directive, block.zone)
+    plugin.zone.own_addresses = _own_addresses()
+    return plugin
+
+
+def _own_addresses() -> list[str]:
+    import psutil
+
+    found = []
+    for of_interface in psutil.net_if_addrs().values():
+        found += [each.address for each in of_interface if each.family == socket.AF_INET]
+    return [address for address in found if not address.startswith("127.")]
+
+
+def _resolver(block: Server, plugin: plugin_options.Kubernetes, metrics: QueryMetrics) -> Resolver:
+    stubs = {}
+    for stub in block.stubs:
+        if forwarder := _forwarder(stub, metrics):
+            forwarder.cache = _cache(stub, metrics)
+            stubs.update(dict.fromkeys(names.zones_of([stub.zone]), forwarder))
+    return Resolver(
+        plugin.zone,
+        _forwarder(block, metrics),
+        plugin.ttl_s,
+        metrics,
+        random.Random(),
+        stubs,
+        _hosts(block),
+        is_logged="log" in block.directives,
+        cache=_cache(block, metrics),
+        is_balanced="loadbalance" in block.directives,
+    )
+
+
+def _cache(block: Server, metrics: QueryMetrics) -> Cache | None:
+    directive = block.directives.get("cache")
+    return Cache(plugin_options.cache_settings(directive), SYSTEM_CLOCK, metrics) if directive else None
+
+
 def _hosts(block: Server) -> Hosts | None:
     directive = block.directives.get("hosts")
     if directive is None:
         return None
     try:
-        lines = Path(directive.arguments[0]).read_text().splitlines() if directive.arguments else []
-        return Hosts([*(words for line in lines if (words := line.partition("#")[0].split())), *directive.block])
+        path, *zones = directive.arguments or ["/etc/hosts"]
+        return Hosts([*_hosts_file(Path(path)), *directive.block], names.zones_of(zones or [block.zone]))
     except (OSError, ValueError) as error:
         raise StartupError(f"plugin/hosts: {error}") from error
+
+
+def _hosts_file(path: Path) -> list[list[str]]:
+    """The words of each line that begins with an address. As in CoreDNS, the file may be missing."""
+    if not path.exists():
+        log.warning("Hosts file does not exist", path=str(path))
+        return []
+    lines = [line.partition("#")[0].split() for line in path.read_text().splitlines()]
+    return [words for words in lines if words and names.canonical_address(words[0])]
 
 
 def _forwarder(block: Server, metrics: QueryMetrics) -> Forwarder | None:
@@ -128,8 +187,7 @@ def _forwarder(block: Server, metrics: QueryMetrics) -> Forwarder | None:
         else:
             host, _, port = target.removeprefix("dns://").partition(":")
             servers.append((host, int(port or 53)))
-    cache = block.directives.get("cache")
-    return Forwarder(servers, float(cache.arguments[0]) if cache and cache.arguments else 0.0, SYSTEM_CLOCK, metrics)
+    return Forwarder(servers, 0, SYSTEM_CLOCK, metrics)
 
 
 def _nameservers(path: Path) -> list[str]:
@@ -140,7 +198,7 @@ def _nameservers(path: Path) -> list[str]:
     return [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == "nameserver"]
 
 
-async def _informers(stack: contextlib.AsyncExitStack, zone: Zone, kubernetes: Directive | None) -> list[Informer]:
+async def _informers(stack: contextlib.AsyncExitStack, plugin: plugin_options.Kubernetes, kubernetes: Directive | None) -> list[Informer]:
     if kubernetes is None:
         return []
     try:
@@ -148,15 +206,26 @@ async def _informers(stack: contextlib.AsyncExitStack, zone: Zone, kubernetes: D
     except kubeconfig.KubeconfigError as error:
         raise StartupError(f"plugin/kubernetes: {error}") from error
     client = await stack.enter_async_context(Client(settings, "coredns"))
-    services = Informer(client, resources.SERVICES)
-    services.add_handler(Handler(zone.set_service, lambda _old, new: zone.set_service(new), zone.remove_service))
-    slices = Informer(client, resources.ENDPOINTSLICES)
-    slices.add_handler(Handler(zone.set_slice, lambda _old, new: zone.set_slice(new), zone.remove_slice))
-    namespaces = Informer(client, resources.NAMESPACES)
-    namespaces.add_handler(
-        Handler(lambda o: zone.namespaces.add(o["metadata"]["name"]), None, lambda o: zone.namespaces.discard(o["metadata"]["name"]))
-    )
-    return [services, slices, namespaces]
+    zone = plugin.zone
+
+    def watch(resource: resources.Resource, put: Callable[[Object], None], remove: Callable[[Object], None]) -> Informer:
+        def apply(change: Callable[[Object], None], changed: Object) -> None:
+            change(changed)
+            zone.serial = int(SYSTEM_CLOCK.wall())
+
+        informer = Informer(client, resource)
+        informer.add_handler(Handler(lambda new: apply(put, new), lambda _old, new: apply(put, new), lambda old: apply(remove, old)))
+        return informer
+
+    informers = [
+        watch(resources.SERVICES, zone.set_service, zone.remove_service),
+        watch(resources.NAMESPACES, zone.set_namespace, zone.remove_namespace),
+    ]
+    if plugin.watches_endpoints:
+        informers.append(watch(resources.ENDPOINTSLICES, zone.set_slice, zone.remove_slice))
+    if zone.options.pods_verified:
+        informers.append(watch(resources.PODS, zone.directory.set_pod, zone.directory.remove_pod))
+    return informers
 
 
 def _text_app(path: str, body: Any) -> web.Application:

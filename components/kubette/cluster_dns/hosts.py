@@ -1,37 +1,58 @@
-"""Pure: the plugin hosts: names that somebody wrote down, as in /etc/hosts."""
+"""Pure: CoreDNS's hosts plugin, which serves names that are listed as in /etc/hosts."""
 
 import ipaddress
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
+from kubette.cluster_dns import names
 from kubette.cluster_dns.zone import Answer, Record, addresses
 
-_OPTIONS = frozenset({"ttl", "no_reverse", "reload", "fallthrough"})
+DEFAULT_TTL_S = 3600
 
 
 class Hosts:
-    """Addresses by name. Without `fallthrough` there are no other names than these."""
+    """Addresses by name. Without `fallthrough`, no other plugin is asked for the names in `zones`."""
 
-    def __init__(self, lines: Iterable[Sequence[str]]) -> None:
+    def __init__(self, lines: Iterable[Sequence[str]], zones: Sequence[str] = ("",)) -> None:
+        self._zones = zones
         self._names: dict[str, list[str]] = {}
-        self._falls_through = False
-        for first, *rest in lines:
-            if first in _OPTIONS:
-                self._falls_through |= first == "fallthrough"
-                continue
-            address = str(ipaddress.ip_address(first))  # a ValueError names what is none
-            for name in rest:
-                self._names.setdefault(name.lower().rstrip("."), []).append(address)
+        self._fallthrough: tuple[str, ...] = ()
+        self._ttl_s = DEFAULT_TTL_S
+        self._has_reverse = True
+        for line in lines:
+            self._read(line)
+
+    def _read(self, line: Sequence[str]) -> None:
+        match line:
+            case ["fallthrough", *zones]:
+                self._fallthrough = names.zones_of(zones or ["."])
+            case ["ttl", seconds]:
+                self._ttl_s = int(seconds)
+                if not 0 < self._ttl_s <= 65535:
+                    raise ValueError("ttl provided is invalid")
+            case ["no_reverse"]:
+                self._has_reverse = False
+            case ["reload", *_]:
+                pass
+            case [first, *hosts]:
+                address = str(ipaddress.ip_address(first))  # The ValueError names the word.
+                for host in hosts:
+                    self._names.setdefault(names.normalize(host), []).append(address)
 
     def lookup(self, name: str, kind: str) -> Answer | None:
-        """None for a name that others may know."""
-        if name in self._names:
-            return Answer(True, addresses(name, self._names[name], kind))
-        if name.endswith((".in-addr.arpa", ".ip6.arpa")):
-            return self._reverse(name, kind)
-        return None if self._falls_through else Answer(False)
-
-    def _reverse(self, name: str, kind: str) -> Answer | None:
-        found = [host for host, known in self._names.items() if any(ipaddress.ip_address(each).reverse_pointer == name for each in known)]
-        if not found:
+        """None for a name that the next plugin may know."""
+        if kind == "PTR":
+            return self._reverse(name)
+        if names.closest_zone(name, self._zones) is None:
             return None
-        return Answer(True, [Record(name, "PTR", host) for host in found] if kind == "PTR" else [])
+        if name in self._names:
+            records = addresses(name, self._names[name], kind)
+            return Answer(True, [replace(record, ttl_s=self._ttl_s) for record in records])
+        return Answer(False) if names.closest_zone(name, self._fallthrough) is None else None
+
+    def _reverse(self, name: str) -> Answer | None:
+        address = names.address_of(name)
+        hosts = [host for host, known in self._names.items() if address in known]
+        if not hosts or not self._has_reverse:
+            return None
+        return Answer(True, [Record(name, "PTR", host, self._ttl_s) for host in hosts])

@@ -46,7 +46,7 @@ class QueryMetrics:
         self._response_size.observe(answered_bytes, *_SERVER, proto)
 
     def looked_up(self, is_cached: bool, is_denial: bool = False) -> None:
-        """A name that is forwarded, in the cache."""
+        """Count a look into the cache."""
         server, zone, view = _SERVER
         self._cached.inc(server, zone, view)
         if is_cached:

@@ -1,104 +1,62 @@
-"""From a query's bytes to an answer's: the cluster's zone, reverse names, or forwarding with a cache. Wire format by dnslib."""
+"""From a query's bytes to a response's, through CoreDNS's chain: loadbalance, cache, hosts, kubernetes, forward."""
 
-import asyncio
-import ipaddress
 import random
-from collections import OrderedDict
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 import dnslib
+from dnslib import QTYPE, RCODE
 
-from kubette.cluster_dns import query_log
+from kubette.cluster_dns import messages, names, query_log
+from kubette.cluster_dns.cache import Cache
+from kubette.cluster_dns.forwarder import Forwarder
 from kubette.cluster_dns.hosts import Hosts
+from kubette.cluster_dns.messages import Response
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.zone import Answer, Record, Zone
 from kubette.component_base import logs
-from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+__all__ = ["Forwarder", "Resolver"]
 
 log = logs.logger(__name__)
 
-_UDP_MAX = 1232  # the size that passes everywhere (DNS flag day 2020), for clients that say they take more than
-_UDP_PLAIN_MAX = 512  # RFC 1035 §4.2.1
-_FORWARD_TIMEOUT_S = 2.0
-_CACHE_MAX = 9984  # CoreDNS's default capacity
-_FORWARDS_MAX = 1000
-_DENIAL_TTL_S = 30
+_SOA_TTL_S_MAX = 300
+_SOA_TIMERS_S = (7200, 1800, 86400)  # refresh, retry and expire
+_ALIAS_HOPS_MAX = 8  # between the zones of this server
 
 
-class Forwarder:
-    """Asks the servers of resolv.conf, one after the other; answers are kept for at most `cache_s`."""
+@dataclass(frozen=True, slots=True)
+class _Query:
+    message: dnslib.DNSRecord
+    wire: bytes
+    is_tcp: bool
+    alias_hops: int = 0
 
-    def __init__(self, servers: Sequence[tuple[str, int]], cache_s: float, clock: Clock, metrics: QueryMetrics) -> None:
-        self._servers, self._cache_s, self._clock, self._metrics = tuple(servers), cache_s, clock, metrics
-        self._cache: OrderedDict[tuple[str, int], tuple[float, bytes]] = OrderedDict()
-        self._slots = asyncio.Semaphore(_FORWARDS_MAX)
+    @property
+    def name(self) -> str:
+        return names.normalize(str(self.message.q.qname))
 
-    async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes | None:
-        """The answer's bytes with the query's id; None when no server answered. Servers are asked as the client asked: one that comes by TCP wants it whole."""
-        key = (str(query.q.qname).lower(), query.q.qtype)
-        found = self._cache.get(key)
-        is_cached = found is not None and found[0] > self._clock.monotonic()
-        self._metrics.looked_up(is_cached)
-        if found is not None and is_cached:
-            return wire[:2] + found[1][2:]
-        async with self._slots:
-            for server in self._servers:
-                try:
-                    async with asyncio.timeout(_FORWARD_TIMEOUT_S):
-                        answer = await (_exchange_tcp if tcp else _exchange)(wire, server)
-                except (OSError, TimeoutError, asyncio.IncompleteReadError):
-                    continue
-                self._keep(key, answer)
-                return answer
-        return None
-
-    def _keep(self, key: tuple[str, int], answer: bytes) -> None:
-        """As long as its records live, unless it was cut."""
-        try:
-            parsed = dnslib.DNSRecord.parse(answer)
-        except (dnslib.DNSError, ValueError, IndexError):
-            return
-        if parsed.header.tc or parsed.header.rcode not in (dnslib.RCODE.NOERROR, dnslib.RCODE.NXDOMAIN):
-            return
-        lives_s = min((float(record.ttl) for record in (*parsed.rr, *parsed.auth)), default=0.0)
-        self._cache[key] = (self._clock.monotonic() + min(self._cache_s, lives_s), answer)
-        if len(self._cache) > _CACHE_MAX:
-            self._cache.popitem(last=False)
+    @property
+    def kind(self) -> str:
+        return str(QTYPE.get(self.message.q.qtype))
 
 
-async def _exchange_tcp(wire: bytes, server: tuple[str, int]) -> bytes:
-    reader, writer = await asyncio.open_connection(*server)
-    try:
-        writer.write(len(wire).to_bytes(2, "big") + wire)
-        return await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-    finally:
-        writer.close()
+@dataclass(frozen=True, slots=True)
+class _Outcome:
+    """A response and the plugin that made it. The cache never sees the failure of a plugin."""
+
+    response: Response
+    plugin: str
+    has_failed: bool = False
 
 
-async def _exchange(wire: bytes, server: tuple[str, int]) -> bytes:
-    loop = asyncio.get_running_loop()
-    answer: asyncio.Future[bytes] = loop.create_future()
-
-    class Protocol(asyncio.DatagramProtocol):
-        def datagram_received(self, data: bytes, _: object) -> None:
-            if data[:2] == wire[:2] and not answer.done():
-                answer.set_result(data)
-
-        def error_received(self, exc: Exception) -> None:
-            if not answer.done():
-                answer.set_exception(exc)
-
-    transport, _ = await loop.create_datagram_endpoint(Protocol, remote_addr=server)
-    try:
-        transport.sendto(wire)
-        return await answer
-    finally:
-        transport.close()
+def _failure(rcode: int, plugin: str = "") -> _Outcome:
+    return _Outcome(Response(rcode), plugin, has_failed=True)
 
 
 class Resolver:
-    """Answers one query. `stubs` are the servers of other zones, by zone; `hosts` comes before everything but them."""
+    """Answers one query. `stubs` are the forwarders of other server blocks, by zone."""
 
     def __init__(
         self,
@@ -110,10 +68,21 @@ class Resolver:
         stubs: Mapping[str, Forwarder] | None = None,
         hosts: Hosts | None = None,
         is_logged: bool = False,
+        *,
+        cache: Cache | None = None,
+        is_balanced: bool = True,
     ) -> None:
-        self._zone, self._forwarder, self._ttl_s, self._metrics, self._rng = zone, forwarder, ttl_s, metrics, rng
-        self._stubs, self._hosts, self._is_logged = stubs or {}, hosts, is_logged
-        # The plugin loop: a name nobody else asks for. Seen more than twice, our own forwards come back to us.
+        self._zone = zone
+        self._forwarder = forwarder
+        self._ttl_s = ttl_s
+        self._metrics = metrics
+        self._rng = rng
+        self._stubs = stubs or {}
+        self._hosts = hosts
+        self._is_logged = is_logged
+        self._cache = cache or _cache_of(forwarder)
+        self._is_balanced = is_balanced
+        # The loop plugin asks for a name that nobody else does. Seen more than twice, our forwards come back to us.
         self.loop_name = f"{rng.getrandbits(63)}.{rng.getrandbits(63)}"
         self.loop_seen = 0
 
@@ -125,122 +94,134 @@ class Resolver:
     async def resolve(self, wire: bytes, *, tcp: bool, client: str = "") -> bytes | None:
         """None for what is not a query: a server must not answer noise."""
         try:
-            query = dnslib.DNSRecord.parse(wire)
-        except (dnslib.DNSError, ValueError, IndexError):
+            message = dnslib.DNSRecord.parse(wire)
+        except messages.PARSE_ERRORS:
             return None
-        if query.header.qr or len(query.questions) != 1:
+        if message.header.qr or not message.questions:
             return None
         started = SYSTEM_CLOCK.monotonic()
-        packed, plugin = await self._answer(query, wire, tcp)
-        kind, rcode, took_s = str(dnslib.QTYPE.get(query.q.qtype)), str(dnslib.RCODE.get(packed[3] & 15)), SYSTEM_CLOCK.monotonic() - started
-        self._metrics.answered(kind, rcode, plugin, tcp, len(wire), len(packed), took_s)
+        query = _Query(message, wire, tcp)
+        outcome = _refusal(message, forwards=self._forwarder is not None) or await self._serve(query)
+        try:
+            packed = messages.pack(message, outcome.response, tcp)
+        except dnslib.DNSLabelError:  # The query's name, or one that was made for it, is too long.
+            return None
+        rcode = str(RCODE.get(packed[3] & 15))
+        took_s = SYSTEM_CLOCK.monotonic() - started
+        self._metrics.answered(query.kind, rcode, outcome.plugin, tcp, len(wire), len(packed), took_s)
         if self._is_logged:
-            query_log.write(query, client, tcp, len(wire), packed, rcode, took_s)
+            query_log.write(message, client, tcp, len(wire), packed, rcode, took_s)
         return packed
 
-    async def _answer(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool) -> tuple[bytes, str]:
-        """The answer, and the plugin of CoreDNS that would have made it."""
-        kind = str(dnslib.QTYPE.get(query.q.qtype, str(query.q.qtype)))
-        name = str(query.q.qname).lower().rstrip(".")
-        if name == self.loop_name:
+    async def _serve(self, query: _Query) -> _Outcome:
+        if query.name == self.loop_name:
             self.loop_seen += 1
-        stub = max((zone for zone in self._stubs if name == zone or name.endswith(f".{zone}")), key=len, default="")
-        answer, plugin, forwarder = None, "forward", self._stubs.get(stub, self._forwarder)
-        if not stub and self._hosts is not None:
-            answer, plugin = self._hosts.lookup(name, kind), "hosts"
-        if not stub and answer is None:
-            answer, plugin = self._own(name, kind), "kubernetes"
-        if answer is None:
-            plugin = "forward"
-            forwarded = await forwarder.ask(query, wire, tcp) if forwarder is not None else None
-            if forwarded is not None:
-                return forwarded, plugin
-            if forwarder is not None:
-                log.error("Failed to forward query", name=name, type=kind, err="no upstream server answered")
-            reply = query.reply(ra=1, aa=0)
-            reply.header.rcode = dnslib.RCODE.SERVFAIL
-        else:
-            reply = self._reply(query, answer, await self._beyond(answer, kind))
-        offered = next((option.rclass for option in query.ar if option.rtype == dnslib.QTYPE.OPT), 0)
-        if offered:
-            reply.add_ar(dnslib.EDNS0(udp_len=_UDP_MAX))
-        packed: bytes = reply.pack()
-        if not tcp and len(packed) > max(_UDP_PLAIN_MAX, min(offered, _UDP_MAX)):
-            packed = reply.truncate().pack()
-        return packed, plugin
+        stub_zone = names.closest_zone(query.name, self._stubs)
+        # The block of the root zone does not take the cluster's names from the block that serves them.
+        if stub_zone == "" and self._zone.origin(query.name) is not None:
+            stub_zone = None
+        stub = self._stubs[stub_zone] if stub_zone is not None else None
+        cache = _cache_of(stub) if stub else self._cache
+        cached = cache.find(query.message) if cache else None
+        if cached is not None:
+            return _Outcome(self._balance(cached), "cache")
+        outcome = await (_forward(stub, query) if stub else self._ask_plugins(query))
+        response = outcome.response
+        if cache is not None and not outcome.has_failed:
+            response = cache.store(query.message, response)
+        return replace(outcome, response=self._balance(response))
 
-    async def _beyond(self, answer: Answer, kind: str) -> list[dnslib.RR]:
-        """What an alias that leads out of the zone means there: clients do not ask again."""
-        last = answer.records[-1] if answer.records else None
-        if self._forwarder is None or last is None or last.type != "CNAME" or kind == "CNAME" or self._zone.covers(str(last.data).lower()):
-            return []
-        query = dnslib.DNSRecord.question(last.data, kind)
-        found = await self._forwarder.ask(query, query.pack())
-        return list(dnslib.DNSRecord.parse(found).rr) if found is not None else []
+    async def _ask_plugins(self, query: _Query) -> _Outcome:
+        listed = self._hosts.lookup(query.name, query.kind) if self._hosts else None
+        if listed is not None and not listed.exists:
+            return _failure(RCODE.SERVFAIL, "hosts")  # It has no SOA record to prove a denial.
+        if listed is not None:
+            return _Outcome(Response(answers=self._encode(listed.records, query), is_authoritative=True), "hosts")
+        origin = self._zone.origin(query.name)
+        if origin is not None and query.kind in ("AXFR", "IXFR"):
+            return _failure(RCODE.REFUSED, "kubernetes")
+        if origin is not None:
+            answer = self._zone.lookup(query.name, query.kind)
+            if answer.exists or not self._zone.falls_through(query.name):
+                return _Outcome(await self._respond(query, answer, origin), "kubernetes")
+        return await _forward(self._forwarder or self._stubs.get(""), query)
 
-    def _own(self, name: str, kind: str) -> Answer | None:
-        """The zone's answer, with that to every alias in it; None when the name is not ours."""
-        if self._zone.covers(name):
-            answer, seen = self._zone.lookup(name, kind), {name}
-            while answer.records and answer.records[-1].type == "CNAME" != kind:
-                target = str(answer.records[-1].data).lower()
-                if not self._zone.covers(target) or target in seen:
-                    break
-                seen.add(target)
-                answer = Answer(True, [*answer.records, *self._zone.lookup(target, kind).records])
-                if str(answer.records[-1].data).lower() == target:
-                    break  # a name without such a record
-            return answer
-        if name.endswith(".in-addr.arpa"):
-            try:
-                address = str(ipaddress.ip_address(".".join(reversed(name.removesuffix(".in-addr.arpa").split(".")))))
-            except ValueError:
-                return None
-            names = self._zone.reverse(address)
-            # Not one of the cluster's: `fallthrough in-addr.arpa`.
-            return Answer(True, [Record(name, "PTR", n) for n in names] if kind == "PTR" else []) if names else None
-        return None
+    async def _respond(self, query: _Query, answer: Answer, origin: str) -> Response:
+        response = Response(RCODE.NOERROR if answer.exists else RCODE.NXDOMAIN, is_authoritative=True)
+        response.answers = self._encode(answer.records, query)
+        response.additional = self._encode(answer.additional, query)
+        if not answer.records:
+            response.authority = self._encode([Record(origin, "SOA", origin)], query)
+        elif answer.records[-1].type == "CNAME" and query.kind != "CNAME" and query.alias_hops < _ALIAS_HOPS_MAX:
+            # Clients do not ask again, so an alias that leaves the zone is followed here.
+            message = dnslib.DNSRecord.question(answer.records[-1].data, query.kind)
+            if (option := messages.edns(query.message)) is not None:
+                message.add_ar(option)
+            beyond = await self._serve(_Query(message, bytes(message.pack()), query.is_tcp, query.alias_hops + 1))
+            response.answers += beyond.response.answers
+            response.is_truncated = beyond.response.is_truncated
+        return response
 
-    def _reply(self, query: dnslib.DNSRecord, answer: Answer, beyond: list[dnslib.RR]) -> dnslib.DNSRecord:
-        reply = query.reply(ra=1, aa=1)
-        # The plugin loadbalance: aliases first, in their order, then addresses in any.
-        aliases = [record for record in answer.records if record.type == "CNAME"]
-        others = [record for record in answer.records if record.type != "CNAME"]
-        self._rng.shuffle(others)
-        records = [*aliases, *others]
-        asked = str(query.q.qname)
+    def _encode(self, records: list[Record], query: _Query) -> list[dnslib.RR]:
+        encoded = []
         for record in records:
-            # A client may ask in mixed case and compare.
-            spelled = replace(record, name=asked) if record.name == asked.lower().rstrip(".") else record
-            reply.add_answer(_resource_record(spelled, self._ttl_s))
-            if record.type == "SRV" and isinstance(record.data, tuple):
-                for extra in self._zone.lookup(record.data[3], "A").records:
-                    reply.add_ar(_resource_record(extra, self._ttl_s))
-        reply.add_answer(*beyond)
-        if not answer.exists:
-            reply.header.rcode = dnslib.RCODE.NXDOMAIN
-        if not records:
-            domain = self._zone.domain
-            times = (1, 7200, 1800, 86400, _DENIAL_TTL_S)
-            soa = dnslib.SOA(f"ns.dns.{domain}", f"hostmaster.{domain}", times)
-            reply.add_auth(dnslib.RR(domain, dnslib.QTYPE.SOA, ttl=_DENIAL_TTL_S, rdata=soa))
-        return reply
+            ttl_s = self._ttl_s if record.ttl_s is None else record.ttl_s
+            if record.type == "SOA":
+                ttl_s = min(ttl_s, _SOA_TTL_S_MAX)
+            # A client may ask in mixed case and compare the spelling.
+            owner = query.message.q.qname if record.name == query.name else record.name
+            encoded.append(dnslib.RR(owner, getattr(QTYPE, record.type), ttl=ttl_s, rdata=self._data(record)))
+        return encoded
+
+    def _data(self, record: Record) -> dnslib.RD:
+        if record.type == "SOA":
+            timers = (self._zone.serial, *_SOA_TIMERS_S, self._ttl_s)
+            return dnslib.SOA(f"ns.dns.{record.data}", f"hostmaster.{record.data}", timers)
+        if isinstance(record.data, tuple):
+            return dnslib.SRV(*record.data)
+        return dnslib.RDMAP[record.type](record.data)
+
+    def _balance(self, response: Response) -> Response:
+        """The loadbalance plugin shuffles the addresses, and puts them after all other records."""
+        if not self._is_balanced:
+            return response
+        return replace(response, answers=self._shuffle(response.answers), additional=self._shuffle(response.additional))
+
+    def _shuffle(self, records: list[dnslib.RR]) -> list[dnslib.RR]:
+        shuffled_types = (QTYPE.A, QTYPE.AAAA, QTYPE.MX)
+        shuffled = [record for record in records if record.rtype in shuffled_types]
+        self._rng.shuffle(shuffled)
+        return [record for record in records if record.rtype not in shuffled_types] + shuffled
 
 
-def _resource_record(record: Record, ttl_s: int) -> dnslib.RR:
-    match record.type:
-        case "A":
-            data = dnslib.A(record.data)
-        case "AAAA":
-            data = dnslib.AAAA(record.data)
-        case "CNAME":
-            data = dnslib.CNAME(record.data)
-        case "PTR":
-            data = dnslib.PTR(record.data)
-        case "TXT":
-            data = dnslib.TXT(record.data)
-        case _:
-            assert isinstance(record.data, tuple), record
-            priority, weight, port, target = record.data
-            data = dnslib.SRV(priority, weight, port, target)
-    return dnslib.RR(record.name, getattr(dnslib.QTYPE, record.type), ttl=ttl_s, rdata=data)
+def _cache_of(forwarder: Forwarder | None) -> Cache | None:
+    """Any object with `ask` can stand for a forwarder."""
+    return forwarder.cache if isinstance(forwarder, Forwarder) else None
+
+
+def _refusal(message: dnslib.DNSRecord, forwards: bool) -> _Outcome | None:
+    """The error for a query that reaches no plugin."""
+    option = messages.edns(message)
+    if message.header.opcode not in (dnslib.OPCODE.QUERY, dnslib.OPCODE.NOTIFY):
+        return _failure(RCODE.NOTIMP)
+    if len(message.questions) != 1:
+        return _failure(RCODE.FORMERR)
+    if message.q.qclass != dnslib.CLASS.IN and not forwards:
+        return _failure(RCODE.REFUSED)
+    if option is not None and option.ttl >> 16 & 0xFF:
+        return _failure(messages.BAD_VERSION)
+    return None
+
+
+async def _forward(forwarder: Forwarder | None, query: _Query) -> _Outcome:
+    if forwarder is None:
+        return _failure(RCODE.SERVFAIL)
+    wire = await forwarder.ask(query.message, query.wire, query.is_tcp)
+    cause = "no upstream server answered"
+    if wire is not None:
+        try:
+            return _Outcome(messages.parse(wire), "forward")
+        except messages.PARSE_ERRORS as error:
+            cause = f"malformed response: {error}"
+    log.error("Failed to forward query", name=query.name, type=query.kind, err=cause)
+    return _failure(RCODE.SERVFAIL, "forward")

@@ -1,186 +1,298 @@
-"""Pure: the answers of the zone `cluster.local` (the Kubernetes DNS specification 1.1.0).
+"""Pure: the records of the cluster's zones, as CoreDNS's kubernetes plugin gives them.
 
-Records are (owner name, type, ttl, data); data is an address, a name, or for SRV a tuple of priority, weight, port, target.
+It follows the Kubernetes DNS specification 1.1.0, and CoreDNS where the specification is silent. A name
+is first turned into its targets (addresses with ports, or an alias), and these into records of the type
+that was asked for. A name without targets can still exist, such as `default.svc.cluster.local`.
 """
 
-import ipaddress
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
 
-Object = dict[str, Any]
-SERVICE_NAME = "kubernetes.io/service-name"
+from kubette.cluster_dns import names
+from kubette.cluster_dns.directory import SERVICE_NAME, Directory, Endpoint, Key, Object, Port, Service
+
+__all__ = ["MISSING", "SERVICE_NAME", "Answer", "Object", "Options", "Record", "Zone", "addresses"]
+
 SCHEMA_VERSION = "1.1.0"
+SCHEMA_VERSION_TTL_S = 28800
+ALIASES_MAX = 10
 
 Data = str | tuple[int, int, int, str]
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One resource record."""
+    """The data is an address, a name or a text. For SRV it is priority, weight, port and target."""
 
     name: str
     type: str
     data: Data
+    ttl_s: int | None = None  # None is the plugin's TTL.
 
 
 @dataclass(slots=True)
 class Answer:
-    """What is known about a name: whether it exists, and its records of the type that was asked."""
+    """Whether a name exists, its records of the type that was asked for, and the additional records."""
 
     exists: bool
     records: list[Record] = field(default_factory=list)
+    additional: list[Record] = field(default_factory=list)
 
 
 MISSING = Answer(False)
 
 
-@dataclass(slots=True)
-class _Host:
-    """One address of a headless Service."""
+@dataclass(frozen=True, slots=True)
+class Options:
+    """The plugin's settings. The defaults are those of kubeadm's Corefile."""
 
-    name: str
-    address: str
-    ports: list[tuple[str, str, int]]
+    other_zones: tuple[str, ...] = names.REVERSE_ZONES
+    fallthrough: tuple[str, ...] = names.REVERSE_ZONES
+    pods_verified: bool = False
+    endpoint_pod_names: bool = False
+    ignore_empty_service: bool = False
+    exposed_namespaces: frozenset[str] = frozenset()  # Empty exposes all.
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
+class _Target:
+    """One address and port behind a name, or an alias. `host` is the name that an SRV record gives for it."""
+
+    host: str
+    address: str = ""
+    port: int | None = None
+    alias: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class _Selection:
+    """What the labels before a Service's name select. An empty field selects everything."""
+
+    endpoint: str = ""
+    port: str = ""
+    protocol: str = ""
+
+    def matches(self, port: Port) -> bool:
+        return self.port in ("", port.name) and self.protocol in ("", port.protocol)
+
+
 class Zone:
-    """The Services and EndpointSlices of the cluster, looked up by name."""
+    """Answers for the cluster's domain, and for the other zones of the plugin."""
 
-    domain: str
-    pods_insecure: bool = True
-    _services: dict[tuple[str, str], Object] = field(default_factory=dict)
-    _slices: dict[tuple[str, str], dict[str, Object]] = field(default_factory=dict)
-    _by_address: dict[str, str] = field(default_factory=dict)
-    namespaces: set[str] = field(default_factory=set)
+    def __init__(self, domain: str, pods_insecure: bool = True, options: Options = Options()) -> None:
+        self.domain = domain
+        self.pods_insecure = pods_insecure
+        self.options = options
+        self.directory = Directory()
+        self.namespaces: set[str] = set()
+        self.own_addresses: list[str] = []
+        self.serial = 1  # of the SOA record
 
     def set_service(self, service: Object) -> None:
-        metadata = service["metadata"]
-        self.remove_service(service)
-        self._services[metadata["namespace"], metadata["name"]] = service
-        for address in service["spec"].get("clusterIPs") or ():
-            if address != "None":
-                self._by_address[address] = f"{metadata['name']}.{metadata['namespace']}.svc.{self.domain}"
+        self.directory.set_service(service)
 
     def remove_service(self, service: Object) -> None:
-        key = service["metadata"]["namespace"], service["metadata"]["name"]
-        old = self._services.pop(key, None)
-        for address in (old or {}).get("spec", {}).get("clusterIPs") or ():
-            self._by_address.pop(address, None)
+        self.directory.remove_service(service)
 
     def set_slice(self, each: Object) -> None:
-        metadata = each["metadata"]
-        name = (metadata.get("labels") or {}).get(SERVICE_NAME)
-        if name:
-            self._slices.setdefault((metadata["namespace"], name), {})[metadata["name"]] = each
+        self.directory.set_slice(each)
 
     def remove_slice(self, each: Object) -> None:
-        metadata = each["metadata"]
-        name = (metadata.get("labels") or {}).get(SERVICE_NAME)
-        if name:
-            self._slices.get((metadata["namespace"], name), {}).pop(metadata["name"], None)
+        self.directory.remove_slice(each)
+
+    def set_namespace(self, namespace: Object) -> None:
+        self.namespaces.add(namespace["metadata"]["name"])
+
+    def remove_namespace(self, namespace: Object) -> None:
+        self.namespaces.discard(namespace["metadata"]["name"])
+
+    def origin(self, name: str) -> str | None:
+        """The plugin's zone that contains the name."""
+        return names.closest_zone(name, (self.domain, *self.options.other_zones))
 
     def covers(self, name: str) -> bool:
-        """Whether a (lower-case, dotless at the end) name is in this zone."""
-        return name == self.domain or name.endswith("." + self.domain)
+        """Whether the name is in the cluster's domain."""
+        return names.is_within(name, self.domain)
+
+    def falls_through(self, name: str) -> bool:
+        """Whether the next plugin is asked if the name does not exist here."""
+        return names.closest_zone(name, self.options.fallthrough) is not None
 
     def lookup(self, name: str, kind: str) -> Answer:
-        """The records of a name in the zone."""
-        labels = name.removesuffix(self.domain).rstrip(".").split(".") if name != self.domain else []
-        if not labels:
-            return Answer(True)
-        if labels == ["dns-version"]:
-            return Answer(True, [Record(name, "TXT", SCHEMA_VERSION)] if kind == "TXT" else [])
-        if labels[-1] == "svc":
-            return self._service(name, labels[:-1], kind)
-        if labels[-1] == "pod" and self.pods_insecure:
-            return self._pod(name, labels[:-1], kind)
-        return MISSING
-
-    def _service(self, name: str, labels: Sequence[str], kind: str) -> Answer:
-        if len(labels) < 2:
-            return Answer(not labels or labels[0] in self.namespaces)
-        namespace, service_name, rest = labels[-1], labels[-2], labels[:-2]
-        service = self._services.get((namespace, service_name))
-        if service is None or len(rest) > 2:
+        """The records of a name. An alias is followed as long as it stays in the name's zone."""
+        origin = self.origin(name)
+        if origin is None:
             return MISSING
-        if service["spec"].get("type") == "ExternalName":
-            return Answer(True, [Record(name, "CNAME", service["spec"]["externalName"].rstrip("."))]) if not rest else MISSING
-        headless = service["spec"].get("clusterIP") == "None"
-        hosts = list(self._hosts(namespace, service_name)) if headless else []
-        base = f"{service_name}.{namespace}.svc.{self.domain}"
-        match rest:
-            case []:
-                if headless and not hosts:
-                    return MISSING
-                if kind == "SRV":
-                    return Answer(True, [Record(name, "SRV", t) for t in self._targets(service, base, hosts, headless)])
-                return Answer(True, addresses(name, [h.address for h in hosts] if headless else service["spec"].get("clusterIPs") or [], kind))
-            case [host] if headless and not host.startswith("_"):
-                if kind == "SRV" and any(h.name == host for h in hosts):
-                    return Answer(True, [Record(name, "SRV", t) for t in self._targets(service, base, [h for h in hosts if h.name == host], True)])
-                found = [h.address for h in hosts if h.name == host]
-                return Answer(True, addresses(name, found, kind)) if found else MISSING
-            case [port, protocol] if port.startswith("_") and protocol.startswith("_"):
-                wanted = (port[1:], protocol[1:])
-                targets = self._targets(service, base, hosts, headless, wanted)
-                if not targets:
-                    return MISSING
-                return Answer(True, [Record(name, "SRV", t) for t in targets] if kind == "SRV" else [])
-        return MISSING
-
-    def _targets(
-        self, service: Object, base: str, hosts: list[_Host], headless: bool, wanted: tuple[str, str] | None = None
-    ) -> list[tuple[int, int, int, str]]:
-        """Of the port `wanted` (name, protocol), or of all."""
-        if headless:
-            pairs = [(number, f"{h.name}.{base}") for h in hosts for name, protocol, number in h.ports if wanted in (None, (name, protocol))]
-        else:
-            ports = service["spec"].get("ports") or ()
-            pairs = [(p["port"], base) for p in ports if wanted in (None, (p.get("name") or "", (p.get("protocol") or "TCP").lower()))]
-        weight = 100 // len(pairs) if pairs else 0
-        return [(0, weight, number, target) for number, target in pairs]
-
-    def _hosts(self, namespace: str, name: str) -> Iterable[_Host]:
-        service = self._services[namespace, name]
-        early = bool(service["spec"].get("publishNotReadyAddresses"))
-        for each in self._slices.get((namespace, name), {}).values():
-            ports = [(p.get("name") or "", (p.get("protocol") or "TCP").lower(), p["port"]) for p in each.get("ports") or () if p.get("port")]
-            for endpoint in each.get("endpoints") or ():
-                if (endpoint.get("conditions") or {}).get("ready", True) is False and not early:
-                    continue
-                for address in endpoint.get("addresses") or ():
-                    yield _Host(endpoint.get("hostname") or address.replace(".", "-").replace(":", "-"), address, ports)
-
-    def _pod(self, name: str, labels: Sequence[str], kind: str) -> Answer:
-        """`10-244-1-2.default.pod`: the address is in the name (the mode `pods insecure`)."""
-        if len(labels) != 2 or labels[1] not in self.namespaces:
-            return Answer(len(labels) == 1 and labels[0] in self.namespaces)
-        text = labels[0].replace("-", ".") if labels[0].count("-") == 3 else labels[0].replace("-", ":")
-        try:
-            address = str(ipaddress.ip_address(text))
-        except ValueError:
+        if kind == "SOA":
+            return Answer(True, [Record(name, "SOA", name)] if name == origin else [])
+        if kind == "NS" and name == origin:
+            return self._name_servers(origin)
+        if kind == "TXT" and name == f"dns-version.{origin}":
+            return Answer(True, [Record(name, "TXT", SCHEMA_VERSION, SCHEMA_VERSION_TTL_S)])
+        if kind == "PTR" and (address := names.address_of(name)):
+            records = [Record(name, "PTR", host) for host in self.reverse(address)]
+            return Answer(bool(records), records)
+        if kind not in ("TXT", "PTR") and name == f"ns.dns.{origin}":
+            return Answer(True, addresses(name, [server.address for server in self._servers(origin)], kind))
+        targets = self._targets(name, origin)
+        if targets is None or (kind == "TXT" and not targets):
             return MISSING
-        return Answer(True, addresses(name, [address], kind))
+        if kind == "SRV":
+            return _service_records(name, [target for target in targets if not target.alias])
+        if kind == "CNAME":
+            return Answer(True, [Record(name, "CNAME", target.alias) for target in targets if target.alias])
+        return Answer(True, self._address_records(name, kind, origin) if kind in ("A", "AAAA") else [])
 
     def reverse(self, address: str) -> list[str]:
-        """Names for a PTR query: a Service's, or a headless host's."""
-        found = self._by_address.get(address)
-        if found:
-            return [found]
-        names = []
-        for namespace, name in self._slices:
-            service = self._services.get((namespace, name))
-            if service is not None and service["spec"].get("clusterIP") == "None":
-                names += [f"{h.name}.{name}.{namespace}.svc.{self.domain}" for h in self._hosts(namespace, name) if h.address == address]
-        return names
+        """The names of an address: its Service's, or else one for each Service of which it is an endpoint."""
+        service = self.directory.service_by_address.get(address)
+        if service is not None and self._is_configured(service.namespace):
+            return [_service_name(service, self.domain)]
+        hosts = []
+        for endpoint in self.directory.endpoints_at(address):
+            host = f"{self._label(endpoint)}.{_service_name(endpoint.service, self.domain)}"
+            if self._is_configured(endpoint.service.namespace):
+                hosts.append(host)
+        return list(dict.fromkeys(hosts))
+
+    def _address_records(self, name: str, kind: str, origin: str) -> list[Record]:
+        """A chain of aliases that ends in the zone without an address gives no records at all."""
+        aliases: list[Record] = []
+        while len(aliases) <= ALIASES_MAX:
+            targets = self._targets(name, origin) or []
+            if not targets or not targets[0].alias:
+                found = addresses(name, [target.address for target in targets], kind)
+                return [*aliases, *found] if found else []
+            alias = names.normalize(targets[0].alias)
+            if names.is_within(alias, name):
+                return []
+            aliases.append(Record(name, "CNAME", targets[0].alias))
+            if not names.is_within(alias, origin):
+                return aliases
+            name = alias
+        return []
+
+    def _targets(self, name: str, origin: str) -> list[_Target] | None:
+        """None if the name does not exist."""
+        if name in (origin, f"svc.{origin}", f"pod.{origin}"):
+            return []
+        *labels, kind = name.removesuffix(origin).rstrip(".").split(".")
+        if kind not in ("svc", "pod") or len(labels) > 4 or names.is_reverse(name):
+            return None
+        namespace = labels.pop()
+        if namespace not in self.namespaces or not self._is_configured(namespace):
+            return None
+        if kind == "pod" and not (self.pods_insecure or self.options.pods_verified):
+            return None
+        if not labels:
+            return []
+        key = Key(namespace, labels.pop())
+        if kind == "pod":
+            return self._pod_targets(key, origin) or None
+        return self._service_targets(key, _selection(labels), origin) or None
+
+    def _is_configured(self, namespace: str) -> bool:
+        return not self.options.exposed_namespaces or namespace in self.options.exposed_namespaces
+
+    def _pod_targets(self, key: Key, origin: str) -> list[_Target]:
+        """The address is in the name, as in `10-244-1-2.default.pod`."""
+        is_ipv4 = key.name.count("-") == 3 and "--" not in key.name
+        address = names.canonical_address(key.name.replace("-", "." if is_ipv4 else ":"))
+        if address is None:
+            return []
+        if self.options.pods_verified and not self.directory.has_pod(key.namespace, address):
+            return []
+        return [_Target(f"{key.name}.{key.namespace}.pod.{origin}", address, port=0)]
+
+    def _service_targets(self, key: Key, selection: _Selection, origin: str) -> list[_Target]:
+        service = self.directory.services.get(key)
+        host = _service_name(key, origin)
+        if service is None:
+            return []
+        if service.external_name:
+            is_name = names.canonical_address(service.external_name) is None
+            is_alias = is_name and selection == _Selection()
+            return [_Target(host, alias=service.external_name.rstrip("."))] if is_alias else []
+        if service.is_headless or selection.endpoint:
+            return self._endpoint_targets(key, selection, host)
+        if self.options.ignore_empty_service and not self.directory.endpoints_of(key):
+            return []
+        return _cluster_ip_targets(service, selection, host)
+
+    def _endpoint_targets(self, key: Key, selection: _Selection, service_host: str) -> list[_Target]:
+        targets = []
+        for endpoint in self.directory.endpoints_of(key):
+            label = self._label(endpoint)
+            if selection.endpoint not in ("", label.lower()):
+                continue
+            ports = filter(selection.matches, endpoint.ports)
+            targets += [_Target(f"{label}.{service_host}", endpoint.address, port.number) for port in ports]
+        return targets
+
+    def _label(self, endpoint: Endpoint) -> str:
+        """The first label of an endpoint's own name."""
+        if endpoint.hostname:
+            return endpoint.hostname
+        if self.options.endpoint_pod_names and endpoint.pod_name:
+            return endpoint.pod_name
+        label = endpoint.address.replace(".", "-").replace(":", "-")
+        return f"{label}0" if label.endswith("-") else label
+
+    def _servers(self, origin: str) -> list[_Target]:
+        """How clients reach this server: by the Services that select it, or else by its own addresses."""
+        servers = []
+        for address in self.own_addresses:
+            for endpoint in self.directory.endpoints_at(address):
+                servers += self._service_targets(endpoint.service, _Selection(), origin)
+        reachable = [replace(server, port=None) for server in servers if server.address]
+        return list(dict.fromkeys(reachable)) or [_Target(f"ns.dns.{origin}", address) for address in self.own_addresses]
+
+    def _name_servers(self, origin: str) -> Answer:
+        servers = self._servers(origin)
+        records = [Record(origin, "NS", server.host) for server in servers]
+        return Answer(True, list(dict.fromkeys(records)), [_glue(server) for server in servers])
+
+
+def _selection(labels: list[str]) -> _Selection:
+    match labels:
+        case [endpoint]:
+            return _Selection(endpoint=endpoint)
+        case [port, protocol]:
+            return _Selection(port=port.removeprefix("_"), protocol=protocol.removeprefix("_"))
+    return _Selection()
+
+
+def _service_name(key: Key, origin: str) -> str:
+    return f"{key.name}.{key.namespace}.svc.{origin}"
+
+
+def _cluster_ip_targets(service: Service, selection: _Selection, host: str) -> list[_Target]:
+    targets = []
+    for port in filter(selection.matches, service.ports):
+        targets += [_Target(host, address, port.number) for address in service.cluster_ips]
+    return targets
+
+
+def _service_records(name: str, targets: list[_Target]) -> Answer:
+    """The targets share a weight of 100, even those that turn out to be duplicates."""
+    weight = max(100 // max(len(targets), 1), 1)
+    records = []
+    additional = []
+    for target in targets:
+        if target.port is not None:
+            records.append(Record(name, "SRV", (0, weight, target.port, target.host)))
+            additional.append(_glue(target))
+    return Answer(True, list(dict.fromkeys(records)), list(dict.fromkeys(additional)))
+
+
+def _glue(target: _Target) -> Record:
+    return Record(target.host, _family(target.address), target.address)
+
+
+def _family(address: str) -> str:
+    return "AAAA" if ":" in address else "A"
 
 
 def addresses(name: str, addresses: Iterable[str], kind: str) -> list[Record]:
-    found = []
-    for address in addresses:
-        family = "A" if "." in address else "AAAA"
-        if family == kind:
-            found.append(Record(name, family, address))
-    return found
+    """The A or AAAA records among some addresses, each once."""
+    return [Record(name, kind, address) for address in dict.fromkeys(addresses) if _family(address) == kind]

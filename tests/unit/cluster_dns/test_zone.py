@@ -38,6 +38,9 @@ def zone() -> Zone:
     made.set_slice(
         {"metadata": {"name": "db-x", "namespace": "default", "labels": labels}, "ports": [{"name": "http", "port": 8080}], "endpoints": endpoints}
     )
+    of_web = {"name": "web-x", "namespace": "default", "labels": {"kubernetes.io/service-name": "web"}}
+    made.set_slice({"metadata": of_web, "endpoints": [{"addresses": ["10.244.2.2"]}]})
+    made.own_addresses = ["10.244.2.2"]
     return made
 
 
@@ -73,6 +76,20 @@ async def ask(name: str, kind: str = "A") -> tuple[str, list[str]]:
         ("2.1.244.10.in-addr.arpa", "PTR", "NOERROR", ["db-0.db.default.svc.cluster.local."]),
         ("dns-version.cluster.local", "TXT", "NOERROR", ['"1.1.0"']),
         ("example.org", "A", "SERVFAIL", []),
+        ("10-244-2-2.web.default.svc.cluster.local", "A", "NOERROR", ["10.244.2.2"]),
+        ("2.2.244.10.in-addr.arpa", "PTR", "NOERROR", ["10-244-2-2.web.default.svc.cluster.local."]),
+        ("_http._tcp.web.default.svc.cluster.local", "A", "NOERROR", ["10.96.0.5"]),
+        ("out.default.svc.cluster.local", "SRV", "NOERROR", []),
+        ("out.default.svc.cluster.local", "MX", "NOERROR", []),
+        ("x.out.default.svc.cluster.local", "A", "NXDOMAIN", []),
+        ("alias.default.svc.cluster.local", "AAAA", "NOERROR", []),
+        ("pod.cluster.local", "A", "NOERROR", []),
+        ("dns-version.cluster.local", "A", "NXDOMAIN", []),
+        ("cluster.local", "SOA", "NOERROR", ["ns.dns.cluster.local. hostmaster.cluster.local. 1 7200 1800 86400 30"]),
+        ("ghost.cluster.local", "SOA", "NOERROR", []),
+        ("cluster.local", "NS", "NOERROR", ["web.default.svc.cluster.local."]),
+        ("ns.dns.cluster.local", "A", "NOERROR", ["10.96.0.5"]),
+        ("cluster.local", "AXFR", "REFUSED", []),
     ],
 )
 async def test_names_of_the_specification(name: str, kind: str, code: str, answers: list[str]) -> None:
@@ -95,7 +112,7 @@ async def test_an_alias_out_of_the_cluster_is_followed_there() -> None:
 
 async def test_a_circle_of_aliases_ends() -> None:
     code, answers = await ask("round.default.svc.cluster.local")
-    assert (code, set(answers)) == ("NOERROR", {"round.default.svc.cluster.local."})
+    assert (code, answers) == ("NOERROR", [])
 
 
 async def test_an_answer_is_as_long_as_the_client_takes() -> None:
@@ -105,7 +122,7 @@ async def test_an_answer_is_as_long_as_the_client_takes() -> None:
     resolver = Resolver(made, None, 30, QueryMetrics(Registry()), random.Random(1))
     plain, roomy = (dnslib.DNSRecord.question("db.default.svc.cluster.local") for _ in range(2))
     roomy.add_ar(dnslib.EDNS0(udp_len=1232))
-    for query, tcp, is_cut, count in ((plain, False, 1, 0), (plain, True, 0, 42), (roomy, False, 0, 42)):
+    for query, tcp, is_cut, count in ((plain, False, 1, 29), (plain, True, 0, 42), (roomy, False, 0, 42)):
         wire = await resolver.resolve(query.pack(), tcp=tcp)
         assert wire is not None
         reply = dnslib.DNSRecord.parse(wire)
@@ -155,4 +172,4 @@ async def test_stub_domains_hosts_and_the_log_of_a_customized_corefile(capsys: p
         assert wire is not None
         assert [str(r.rdata) for r in dnslib.DNSRecord.parse(wire).rr] == [address]
     last = capsys.readouterr().out.splitlines()[-1]
-    assert re.fullmatch(r'\[INFO\] 10.244.1.2:4000 - \d+ "A IN web.default.svc.cluster.local. udp 47 false 512" NOERROR qr,aa,rd,ra 63 0\.\d+s', last)
+    assert re.fullmatch(r'\[INFO\] 10.244.1.2:4000 - \d+ "A IN web.default.svc.cluster.local. udp 47 false 512" NOERROR qr,aa,rd 92 0\.\d+s', last)

@@ -1,0 +1,67 @@
+"""CoreDNS's forward plugin: asks the servers outside the cluster."""
+
+import asyncio
+from collections.abc import Sequence
+
+import dnslib
+
+from kubette.cluster_dns import cache
+from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx.clock import Clock
+
+_FORWARD_TIMEOUT_S = 2.0
+_FORWARDS_MAX = 1000
+
+
+class Forwarder:
+    """Asks its servers one after the other.
+
+    `cache` is the cache of its server block. It starts as one that keeps responses for at most `cache_s`.
+    """
+
+    def __init__(self, servers: Sequence[tuple[str, int]], cache_s: float, clock: Clock, metrics: QueryMetrics) -> None:
+        self._servers = tuple(servers)
+        self._slots = asyncio.Semaphore(_FORWARDS_MAX)
+        rule = cache.Rule(int(cache_s))
+        self.cache = cache.Cache(cache.Settings(rule, rule), clock, metrics) if cache_s else None
+
+    async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes | None:
+        """The first response, or None. A client that asks by TCP wants all of it, so the servers are asked likewise."""
+        async with self._slots:
+            for server in self._servers:
+                try:
+                    async with asyncio.timeout(_FORWARD_TIMEOUT_S):
+                        return await (_exchange_tcp if tcp else _exchange)(wire, server)
+                except (OSError, TimeoutError, asyncio.IncompleteReadError):
+                    continue
+        return None
+
+
+async def _exchange_tcp(wire: bytes, server: tuple[str, int]) -> bytes:
+    reader, writer = await asyncio.open_connection(*server)
+    try:
+        writer.write(len(wire).to_bytes(2, "big") + wire)
+        return await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
+    finally:
+        writer.close()
+
+
+async def _exchange(wire: bytes, server: tuple[str, int]) -> bytes:
+    loop = asyncio.get_running_loop()
+    answer: asyncio.Future[bytes] = loop.create_future()
+
+    class Protocol(asyncio.DatagramProtocol):
+        def datagram_received(self, data: bytes, _: object) -> None:
+            if data[:2] == wire[:2] and not answer.done():
+                answer.set_result(data)
+
+        def error_received(self, exc: Exception) -> None:
+            if not answer.done():
+                answer.set_exception(exc)
+
+    transport, _ = await loop.create_datagram_endpoint(Protocol, remote_addr=server)
+    try:
+        transport.sendto(wire)
+        return await answer
+    finally:
+        transport.close()

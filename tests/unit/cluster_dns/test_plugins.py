@@ -1,0 +1,154 @@
+"""The options of the Corefile's plugins, and the flags, TTLs and EDNS of responses. The expected values are CoreDNS's."""
+
+from collections.abc import Callable
+from typing import Any
+
+import dnslib
+import pytest
+
+from kubette.cluster_dns import app, corefile
+from kubette.cluster_dns.forwarder import Forwarder
+from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.component_base.metrics import Registry
+
+WEB = "web.default.svc.cluster.local"
+
+
+class Server:
+    """The resolver that a Corefile describes, with a few objects. Names outside the cluster have one address."""
+
+    def __init__(self, kubernetes: str = "", more: str = "") -> None:
+        text = f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\nforward . 192.0.2.53\n{more}\n}}"
+        block = corefile.parse(text)
+        plugin = app._kubernetes(block)
+        self.zone = plugin.zone
+        self._resolver = app._resolver(block, plugin, QueryMetrics(Registry()))
+        self.zone.namespaces.add("default")
+        self.zone.directory.set_pod({"metadata": {"name": "db-x", "namespace": "default"}, "status": {"podIP": "10.244.1.2"}})
+        self.add_service("web", "10.96.0.5")
+        self.add_service("db", "None")
+        self.add_slice("db-1", "10.244.1.2")
+
+    def add_service(self, name: str, address: str) -> None:
+        self.zone.set_service({"metadata": {"name": name, "namespace": "default"}, "spec": {"clusterIPs": [address]}})
+
+    def add_slice(self, name: str, *addresses: str, service: str = "db") -> None:
+        metadata = {"name": name, "namespace": "default", "labels": {"kubernetes.io/service-name": service}}
+        endpoints = [{"addresses": [address], "targetRef": {"name": "db-x"}} for address in addresses]
+        self.zone.set_slice({"metadata": metadata, "endpoints": endpoints, "ports": [{"name": "pg", "port": 5432}]})
+
+    async def send(self, query: dnslib.DNSRecord) -> dnslib.DNSRecord:
+        wire = await self._resolver.resolve(query.pack(), tcp=False)
+        assert wire is not None
+        return dnslib.DNSRecord.parse(wire)
+
+    async def ask(self, name: str, kind: str = "A") -> str:
+        """The records as `TTL DATA`, or the code of a response that has none."""
+        reply = await self.send(dnslib.DNSRecord.question(name, kind))
+        records = sorted(f"{record.ttl} {record.rdata}" for record in reply.rr)
+        return ", ".join(records) or str(dnslib.RCODE[reply.header.rcode])
+
+
+@pytest.fixture(autouse=True)
+def outside(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def ask(self: Forwarder, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes:
+        reply = query.reply(aa=0)
+        reply.add_answer(dnslib.RR(query.q.qname, ttl=600, rdata=dnslib.A("192.0.2.7")))
+        return bytes(reply.pack())
+
+    monkeypatch.setattr(Forwarder, "ask", ask)
+
+
+@pytest.mark.parametrize(
+    ("kubernetes", "more", "name", "expected"),
+    [
+        ("", "", WEB, "5 10.96.0.5"),
+        ("ttl 60", "cache 30", WEB, "30 10.96.0.5"),
+        ("", "cache 30", "example.com", "30 192.0.2.7"),
+        ("", "cache", "example.com", "600 192.0.2.7"),
+        ("", "cache {\nsuccess 100 3600 900\n}", "example.com", "900 192.0.2.7"),
+        ("", "", "10-244-1-9.default.pod.cluster.local", "NXDOMAIN"),
+        ("pods insecure", "", "10-244-1-9.default.pod.cluster.local", "5 10.244.1.9"),
+        ("pods verified", "", "10-244-1-9.default.pod.cluster.local", "NXDOMAIN"),
+        ("pods verified", "", "10-244-1-2.default.pod.cluster.local", "5 10.244.1.2"),
+        ("endpoint_pod_names", "", "db-x.db.default.svc.cluster.local", "5 10.244.1.2"),
+        ("ignore empty_service", "", WEB, "NXDOMAIN"),
+        ("namespaces other", "", WEB, "NXDOMAIN"),
+        ("", "", "9.9.9.10.in-addr.arpa", "NXDOMAIN"),
+        ("fallthrough 10.0.0.0/7", "", "9.9.9.11.in-addr.arpa", "600 192.0.2.7"),
+        ("fallthrough", "", "ghost.cluster.local", "600 192.0.2.7"),
+        ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", "a.test", "3600 192.0.2.1"),
+        ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", WEB, "SERVFAIL"),
+        ("", "hosts /dev/null test {\n192.0.2.1 a.test\n}", WEB, "5 10.96.0.5"),
+    ],
+)
+async def test_an_option_changes_the_answer(kubernetes: str, more: str, name: str, expected: str) -> None:
+    assert await Server(kubernetes, more).ask(name) == expected
+
+
+@pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all"])
+def test_a_wrong_option_is_refused(option: str) -> None:
+    with pytest.raises(corefile.CorefileError, match="plugin/kubernetes: "):
+        Server(option)
+
+
+@pytest.mark.parametrize(("options", "later"), [("", "NXDOMAIN"), ("disable denial cluster.local", "5 10.96.0.6")])
+async def test_a_denial_is_cached_unless_that_is_disabled(options: str, later: str) -> None:
+    server = Server(more=f"cache 30 {{\n{options}\n}}")
+    assert await server.ask("late.default.svc.cluster.local") == "NXDOMAIN"
+    server.add_service("late", "10.96.0.6")
+    assert await server.ask("late.default.svc.cluster.local") == later
+
+
+async def test_endpoints_count_once_and_follow_their_slice() -> None:
+    server = Server()
+    server.add_slice("db-2", "10.244.1.2")
+    server.add_slice("db-3", "fd00::5")
+    assert await server.ask("db.default.svc.cluster.local") == "5 10.244.1.2"
+    pointer = "5." + "0." * 29 + "d.f.ip6.arpa"
+    assert await server.ask(pointer, "PTR") == "5 fd00--5.db.default.svc.cluster.local."
+    server.add_slice("db-3", "fd00::5", service="other")
+    assert await server.ask("db.default.svc.cluster.local", "AAAA") == "NOERROR"
+
+
+async def test_no_srv_record_has_a_weight_of_zero() -> None:
+    server = Server()
+    server.add_slice("db-2", *(f"10.244.2.{number}" for number in range(120)))
+    reply = await server.send(dnslib.DNSRecord.question("db.default.svc.cluster.local", "SRV"))
+    assert reply.header.tc
+    assert {record.rdata.weight for record in reply.rr} == {1}
+
+
+async def test_edns_is_echoed_and_sets_the_size_of_the_response() -> None:
+    server = Server()
+    server.add_slice("db-2", *(f"10.244.2.{number}" for number in range(120)))
+    query = dnslib.DNSRecord.question("db.default.svc.cluster.local")
+    cookie = dnslib.EDNSOption(10, b"12345678")
+    query.add_ar(dnslib.EDNS0(udp_len=4096, flags="do", opts=[cookie, dnslib.EDNSOption(65001, b"x")]))
+    reply = await server.send(query)
+    assert (reply.header.tc, len(reply.rr)) == (0, 121)
+    (option,) = reply.ar
+    assert (option.edns_len, option.edns_do, option.rdata) == (4096, 1, [cookie])
+
+
+@pytest.mark.parametrize(
+    ("spoil", "rcode"),
+    [
+        (lambda query: query.add_ar(dnslib.EDNS0(version=1)), 16),
+        (lambda query: query.add_question(query.q), dnslib.RCODE.FORMERR),
+        (lambda query: query.header.set_opcode(dnslib.OPCODE.UPDATE), dnslib.RCODE.NOTIMP),
+    ],
+)
+async def test_a_query_that_cannot_be_served_gets_its_error(spoil: Callable[[Any], None], rcode: int) -> None:
+    query = dnslib.DNSRecord.question(WEB)
+    spoil(query)
+    reply = await Server().send(query)
+    upper_bits = sum(option.edns_rcode << 4 for option in reply.ar)
+    assert upper_bits | reply.header.rcode == rcode
+
+
+async def test_the_clusters_names_are_authoritative_and_offer_no_recursion() -> None:
+    query = dnslib.DNSRecord.question(WEB)
+    query.header.ad = 1
+    header = (await Server().send(query)).header
+    assert (header.aa, header.ra, header.ad) == (1, 0, 0)
