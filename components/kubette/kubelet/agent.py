@@ -22,7 +22,7 @@ from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods import admitter, pod_spec
 from kubette.kubelet.pods.allocations import Allocations
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
@@ -142,25 +142,12 @@ class Agent:
 
     def _maybe_admit(self, pod: Pod) -> bool:
         """Admit a pod that is new to this kubelet, or reject it. A critical pod that does not fit preempts others."""
-        held = resize.allocated(pod)
-        others = [other for other in self.active() if pod_spec.uid(other) != pod_spec.uid(pod)]
-        victims: list[Pod] = []
-        rejection = None
-        if not pod_spec.is_deleted(pod):
-            if pod_spec.is_critical(pod) and (shortages := admission.shortages(held, others, self._node.allocatable())):
-                try:
-                    victims = preemption.victims(held, others, shortages)
-                    self.measures.preemptions.inc(shortages[0].resource, by=len(victims))
-                except preemption.NoVictims as error:
-                    # A static pod runs all the same: the control plane must come up on a small host too.
-                    rejection = None if pod_spec.is_static(pod) else admission.Rejection("UnexpectedAdmissionError", str(error))
-            rejection = rejection or self._node.admit(held, [other for other in others if other not in victims])
-            if not persistent.has_begun(pod):
-                rejection = admission.under_pressure(pod, self._node.evicting.conditions(self._cluster_clock.monotonic())) or rejection
-        if rejection is not None:
-            self._reject(pod, rejection)
+        verdict = admitter.judge(self._node, resize.allocated(pod), self.active(), self._cluster_clock.monotonic())
+        if verdict.rejection is not None:
+            self._reject(pod, verdict.rejection)
             return False
-        for victim in victims:
+        for victim in verdict.victims:
+            self.measures.preemptions.inc(verdict.resource)
             self._recorder.pod(victim, WARNING, preemption.REASON, preemption.MESSAGE)
             reason = (preemption.REASON, preemption.MESSAGE)
             termination = Termination(reason=reason, is_disruption=True, disruption_message=preemption.DISRUPTION_MESSAGE)

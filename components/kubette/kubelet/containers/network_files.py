@@ -29,7 +29,7 @@ def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, st
     """The pod's hostname and, with a subdomain, its domain."""
     spec = pod["spec"]
     if spec.get("hostnameOverride"):
-        return str(spec["hostnameOverride"]), ""
+        return str(spec["hostnameOverride"])[:HOSTNAME_MAX].rstrip("-."), ""
     hostname = str(spec.get("hostname") or pod_spec.name(pod)[:HOSTNAME_MAX].rstrip("-."))
     domain = f"{spec['subdomain']}.{pod_spec.namespace(pod)}.svc.{cluster_domain}" if spec.get("subdomain") else ""
     return hostname, domain

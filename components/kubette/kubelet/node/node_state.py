@@ -7,7 +7,6 @@ from typing import Any
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.component_base import version
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
@@ -16,7 +15,6 @@ from kubette.kubelet.node import machine, node_status
 Object = dict[str, Any]
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
-NO_STRICT_GROUPS = admission.Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
 
 
 class NodeState:
@@ -59,9 +57,5 @@ class NodeState:
         """Why the pod cannot run here beside the others."""
         if self.shutting_down:
             return SHUTTING_DOWN
-        is_strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
-        # Until the runtime has answered, nothing is known of its abilities.
-        if is_strict and self.runtime_conditions and not self.abilities.strict_groups and version.major_minor() >= (1, 33):
-            return NO_STRICT_GROUPS
         node = self.registered() or {"metadata": {"name": self.name, "labels": self.labels()}}
         return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)

@@ -1,0 +1,54 @@
+"""Decides whether a pod that is new to this kubelet may run, and who has to make room for it (kubelet's admit handlers).
+
+A kubelet that starts anew judges its running pods again, as upstream's does.
+"""
+
+from dataclasses import dataclass, field
+
+from kubette.component_base import version
+from kubette.kubelet.decisions import admission, preemption
+from kubette.kubelet.decisions.admission import Rejection
+from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import Pod
+from kubette.kubelet.volumes import persistent
+
+NO_STRICT_GROUPS = Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """Without a rejection the pod is admitted, and the `victims` are preempted for the lack of `resource`."""
+
+    rejection: Rejection | None = None
+    victims: list[Pod] = field(default_factory=list)
+    resource: str = ""
+
+
+def judge(node: NodeState, pod: Pod, active: list[Pod], now: float) -> Verdict:
+    """The pods have their allocated resources. `now` is the cluster's monotonic time."""
+    if pod_spec.is_deleted(pod):
+        return Verdict()
+    if not persistent.has_begun(pod) and (rejection := _first_start(node, pod, now)):
+        return Verdict(rejection)
+    others = [other for other in active if pod_spec.uid(other) != pod_spec.uid(pod)]
+    shortages = admission.shortages(pod, others, node.allocatable()) if pod_spec.is_critical(pod) else []
+    if not shortages:
+        return Verdict(node.admit(pod, others))
+    try:
+        victims = preemption.victims(pod, others, shortages)
+    except preemption.NoVictims as error:
+        # A static pod runs all the same, because the control plane must come up on a small host too.
+        return Verdict() if pod_spec.is_static(pod) else Verdict(Rejection("UnexpectedAdmissionError", str(error)))
+    if rejection := node.admit(pod, [other for other in others if other not in victims]):
+        return Verdict(rejection)
+    return Verdict(None, victims, shortages[0].resource)
+
+
+def _first_start(node: NodeState, pod: Pod, now: float) -> Rejection | None:
+    """The reasons that keep a pod from starting, but do not end one that already runs."""
+    is_strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
+    # Until the runtime has answered, nothing is known of its abilities.
+    if is_strict and node.runtime_conditions and not node.abilities.strict_groups and version.major_minor() >= (1, 33):
+        return NO_STRICT_GROUPS
+    return admission.under_pressure(pod, node.evicting.conditions(now))
