@@ -21,9 +21,10 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
 from kubette.kubelet.measures import Measures
+from kubette.kubelet.node import admitter
+from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import admitter, pod_spec
-from kubette.kubelet.pods.allocations import Allocations
+from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
@@ -32,7 +33,6 @@ from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
-from kubette.kubelet.volumes import persistent
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
@@ -162,7 +162,7 @@ class Agent:
         self._recorder.pod(pod, WARNING, rejection.reason, rejection.message)
         inputs = self._inputs_of(pod, Termination(), is_terminal=False)
         status = pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
-        if persistent.has_begun(pod):
+        if pod_spec.has_begun(pod):
             # An earlier kubelet admitted it, and its containers may still run.
             self.workers.update(pod)
             self.workers.terminate(uid, Termination(reason=(status["reason"], status["message"])))

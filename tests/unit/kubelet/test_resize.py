@@ -6,7 +6,7 @@ import pytest
 
 from kubette.kubelet.decisions import resize
 from kubette.kubelet.decisions.pod_actions import PodActions
-from kubette.kubelet.pods.allocations import Allocations
+from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.kubelet.status.pod_status import compute_status

@@ -5,8 +5,8 @@ from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import resize
+from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.allocations import Allocations
 from kubette.kubelet.pods.pod_spec import Pod
 
 

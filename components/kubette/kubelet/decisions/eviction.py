@@ -57,7 +57,7 @@ class Threshold:
     @property
     def resource(self) -> str:
         """The resource that an eviction for this threshold frees."""
-        return "inodes" if self.signal.endswith(".inodesFree") else RESOURCE_OF[CONDITION_OF[self.signal]]
+        return "inodes" if "inodesFree" in self.signal else RESOURCE_OF[CONDITION_OF[self.signal]]
 
     def value(self, capacity: int) -> int:
         return threshold_value(self.limit, capacity)

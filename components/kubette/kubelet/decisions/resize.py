@@ -2,7 +2,7 @@
 
 A pod's resources exist three times: as its spec *desires* them, as the node has *allocated* them, and as they are *actuated* in its cgroups.
 The allocation follows the spec only if the node has the room. What can never fit is Infeasible, and what does not fit now is Deferred.
-Each of the three is represented as a pod here. `pods/allocations.py` keeps them, and after a restart of the kubelet reads them from the pod's status.
+Each of the three is represented as a pod here. `node/allocations.py` keeps them, and after a restart of the kubelet reads them from the pod's status.
 """
 
 import json

@@ -1,1 +1,1 @@
-"""The node itself: what the machine has, and its object and lease."""
+"""The node itself: what the machine has, its object and lease, and which pods get its resources."""

@@ -119,6 +119,13 @@ def is_finished(status: dict[str, Any]) -> bool:
     return status.get("phase") in ("Succeeded", "Failed")
 
 
+def has_begun(pod: Pod) -> bool:
+    """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers nothing."""
+    status = pod.get("status") or {}
+    entries = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    return any(entry.get("containerID") for entry in entries)
+
+
 def grace_period_s(pod: Pod) -> int:
     """The deletion's grace period if it is being deleted, else the spec's."""
     for value in (pod["metadata"].get("deletionGracePeriodSeconds"), pod["spec"].get("terminationGracePeriodSeconds")):

@@ -111,7 +111,7 @@ class VolumeManager:
         name, is_ephemeral = str(volume["name"]), "ephemeral" in volume
         claim = ephemeral_claim(pod, volume) if is_ephemeral else volume["persistentVolumeClaim"]["claimName"]
         in_use = self._in_use.setdefault(pod_spec.uid(pod), {})
-        held = await self._claims.read(pod, claim, is_ephemeral=is_ephemeral, is_new=name not in in_use and not persistent.has_begun(pod))
+        held = await self._claims.read(pod, claim, is_ephemeral=is_ephemeral, is_new=name not in in_use and not pod_spec.has_begun(pod))
         try:
             path = await self._mount_claimed(pod, volume, held, is_new=name not in in_use)
         except VolumeError as error:

@@ -7,6 +7,7 @@ from typing import Any
 from kubette.api import node_selectors
 from kubette.apimachinery import meta
 from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.pod_spec import has_begun as has_begun
 from kubette.kubelet.volumes.payloads import VolumeError
 
 Object = dict[str, Any]
@@ -29,12 +30,6 @@ class Claimed:
 def is_read_only(volume: Object) -> bool:
     """Whether no container may write to this volume of a pod, whatever its mount says."""
     return any(kind in volume for kind in READ_ONLY) or bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
-
-
-def has_begun(pod: Object) -> bool:
-    """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers nothing."""
-    status = pod.get("status") or {}
-    return any(one.get("containerID") for part in ("containerStatuses", "initContainerStatuses") for one in status.get(part) or ())
 
 
 def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:

@@ -11,7 +11,6 @@ from kubette.kubelet.decisions.admission import Rejection
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
-from kubette.kubelet.volumes import persistent
 
 NO_STRICT_GROUPS = Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
 
@@ -29,7 +28,7 @@ def judge(node: NodeState, pod: Pod, active: list[Pod], now: float) -> Verdict:
     """The pods have their allocated resources. `now` is the cluster's monotonic time."""
     if pod_spec.is_deleted(pod):
         return Verdict()
-    if not persistent.has_begun(pod) and (rejection := _first_start(node, pod, now)):
+    if not pod_spec.has_begun(pod) and (rejection := _first_start(node, pod, now)):
         return Verdict(rejection)
     others = [other for other in active if pod_spec.uid(other) != pod_spec.uid(pod)]
     shortages = admission.shortages(pod, others, node.allocatable()) if pod_spec.is_critical(pod) else []
