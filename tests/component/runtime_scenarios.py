@@ -197,6 +197,19 @@ def a_stop_signal_is_heard_within_its_grace(node: Node) -> None:
 
 
 @scenario
+def a_second_stop_sends_no_second_signal_and_may_end_the_grace_sooner(node: Node) -> None:
+    script = "trap 'echo heard; touch /heard' TERM; touch /ready; while :; do sleep 0.05; done"
+    container = node.container(node.sandbox("stubborn"), "busybox", "sh", "-c", script)
+    eventually(lambda: node.exec(container, "test", "-e", "/ready").exit_code == 0)
+    first = node.runtime.StopContainer.future(cri.StopContainerRequest(container_id=container, timeout=600))
+    eventually(lambda: node.exec(container, "test", "-e", "/heard").exit_code == 0)
+    first.cancel()
+    node.runtime.StopContainer(cri.StopContainerRequest(container_id=container, timeout=1))
+    assert node.output(container) == "heard"
+    assert node.status(container).exit_code == 128 + signal.SIGKILL
+
+
+@scenario
 def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     sandbox = node.sandbox("survivor")
     container = node.container(sandbox, "busybox", "sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done")

@@ -220,6 +220,12 @@ class ForEveryUser:
         assert mine.kubectl.exec("all", script).splitlines() == ["/not/yet", "mounted", "default", "from a volume"]
         assert "/rootfs" not in mine.on("controlplane", "cat", "/proc/mounts")
 
+    def test_an_image_of_many_layers_is_a_read_only_volume(self, mine: Cluster) -> None:
+        script = "cat /v/t/step11; echo; ls /v/t/emptied; ! touch /v/t/new 2>&1"
+        container = {"command": ["sh", "-ec", script], "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
+        run(mine, "mounts", "nginx:1.27", container, volumes=[{"name": "v", "image": {"reference": "layered:1"}}])
+        assert output(mine, "mounts").splitlines() == ["11", "-early", "touch: /v/t/new: Read-only file system"]
+
     def test_a_loaded_image_is_on_all_machines(self, mine: Cluster, world: World) -> None:
         skopeo("copy", debian_images.app(world.layout, "loaded"), f"docker-archive:{mine.directory}/app.tar:app:latest")
         assert mine("load", "app.tar") == "Loaded image: docker.io/library/app:latest\n"

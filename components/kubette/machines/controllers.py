@@ -5,6 +5,7 @@ With version 2 that is the machine's group of `cgroups`. With version 1 it is on
 
 import contextlib
 import os
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -23,6 +24,11 @@ class Hierarchy:
     controllers: str  # "cpu,cpuacct", "name=systemd"
     mount_point: Path
     group: Path
+
+    @property
+    def has_limits(self) -> bool:
+        """Whether the embedded runtime sets or reads anything in it."""
+        return any(name in control_groups.CONTROLLERS.values() for name in self.controllers.split(","))
 
 
 def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
@@ -44,12 +50,11 @@ def wanted(for_runc: bool) -> list[Hierarchy]:
     """Version 1: the hierarchies that a machine gets. Without runc it can do with fewer, or with none."""
     if for_runc:
         return hierarchies()
-    limiting = set(control_groups.CONTROLLERS.values())
     writable = []
     for hierarchy in hierarchies():
         if os.access(hierarchy.group, os.W_OK):
             writable.append(hierarchy)
-        elif limiting.intersection(hierarchy.controllers.split(",")):
+        elif hierarchy.has_limits:
             return []
     return writable
 
@@ -81,6 +86,20 @@ def join(hierarchy: Hierarchy, *names: str) -> None:
             (group / "cpu.shares").write_text(str(CPU_SHARES))
         control_groups.inherit_cpuset(group)
     (group / "cgroup.procs").write_text("0")
+
+
+def join_wanted(names: Sequence[str], for_runc: bool) -> list[Hierarchy]:
+    """Version 1: enter a machine's cgroups, and return their hierarchies. Raises OSError for one that it needs."""
+    joined = []
+    for hierarchy in wanted(for_runc):
+        try:
+            join(hierarchy, *names)
+        except OSError:
+            if for_runc or hierarchy.has_limits:
+                raise
+        else:
+            joined.append(hierarchy)
+    return joined
 
 
 def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:

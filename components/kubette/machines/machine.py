@@ -89,9 +89,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     hierarchies = []
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
-        hierarchies = controllers.wanted(for_runc=boot.cluster.has_containerd)
-        for hierarchy in hierarchies:
-            controllers.join(hierarchy, *boot.cgroup.parts[-2:])
+        hierarchies = controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
     elif boot.cluster.has_containerd:  # runc would make its groups among the host's
         raise OSError(f"cannot enter the control group {boot.cgroup}")
     namespaces.unshare(kinds)

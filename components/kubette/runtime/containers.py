@@ -63,6 +63,7 @@ class Containers:
         self._cgroups = groups
         self._exited: dict[str, asyncio.Event] = {}
         self._starting: dict[str, dict[str, Any]] = {}  # what init has told meanwhile of those that are being started
+        self._signalled: set[str] = set()  # those that have been sent their stop signal
         self._start_ended: dict[str, asyncio.Event] = {}
 
     def of_sandbox(self, sandbox_id: str) -> list[records.Container]:
@@ -243,7 +244,9 @@ class Containers:
         if timeout_s > 0:
             try:
                 async with asyncio.timeout(timeout_s):
-                    await self._ask_to_stop(container, exited)
+                    # Many programs take a second signal as an order to quit at once.
+                    if container.id not in self._signalled:
+                        await self._ask_to_stop(container, exited)
                     await exited.wait()
                 return
             except TimeoutError:
@@ -261,6 +264,7 @@ class Containers:
         number, pid = self.stop_signal(container), container.status.pid
         unheard = not _catches(pid, number)
         await self._init.kill(container.unit, number)
+        self._signalled.add(container.id)
         while unheard and not exited.is_set() and self._now_ns() - container.status.started_at < STARTING_S_MAX * 1_000_000_000:
             await asyncio.sleep(STARTING_LOOK_S)
             if _catches(pid, number):
@@ -287,6 +291,7 @@ class Containers:
         self.store.remove(container.id)
         self._tell_images_in_use()
         self._exited.pop(container.id, None)
+        self._signalled.discard(container.id)
 
     async def reopen_log(self, container: records.Container) -> None:
         """ReopenContainerLog: init opens the log's path anew after the kubelet has renamed the file."""
@@ -339,7 +344,9 @@ class Containers:
         if unit.get("ExecMainCode") == "killed":
             code += 128
         finished = float(unit.get("ExecMainExitTimestamp") or 0) or self._clock.wall()
-        reason = "OOMKilled" if code and self._cgroups.has_killed_for_memory(self._group(container)) else "Error" if code else "Completed"
+        reason = "Error" if code else "Completed"
+        if self._cgroups.has_killed_for_memory(self._group(container)):
+            reason = "OOMKilled"  # As under containerd, even if only a child was killed and the exit code is 0.
         self._finish(container, code, reason, "", int(finished * 1e9))
         # Without a PID namespace of its own, a container's other processes would outlive its first one.
         self._cgroups.kill(self._group(container))

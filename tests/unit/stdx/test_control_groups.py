@@ -2,7 +2,9 @@
 
 from pathlib import Path
 
-from kubette.stdx.control_groups import Limits, Tree
+import pytest
+
+from kubette.stdx.control_groups import Limits, Tree, weight_of_shares
 
 
 def tree(root: Path, controllers: str, files: dict[str, str]) -> Tree:
@@ -18,7 +20,7 @@ def test_controllers_are_handed_down_to_a_group_and_not_beyond(tmp_path: Path) -
     groups = tree(tmp_path, "cpuset cpu memory", dict.fromkeys(("cpu.max", "memory.max"), ""))
     groups.make("/pod/one", Limits(cpu_quota_us=5000, tasks=7))
     assert groups.controllers == {"cpu", "memory"}
-    assert (tmp_path / "pod/cgroup.subtree_control").read_text() == "+cpu +memory"
+    assert (tmp_path / "pod/cgroup.subtree_control").read_text() == "+cpuset +cpu +memory"
     assert {path.name: path.read_text() for path in (tmp_path / "pod/one").iterdir()} == {"cpu.max": "5000 100000", "memory.max": "max"}
     assert groups.folders("../../elsewhere") == [tmp_path / "elsewhere"]
 
@@ -33,3 +35,8 @@ def test_counters_are_read(tmp_path: Path) -> None:
     assert groups.throttling("pod/one") == (10, 4, 0.25)
     assert groups.disk_work("pod/one") == {"8:0": {"rbytes": 4096, "wbytes": 0, "rios": 1, "wios": 0}}
     assert [groups.has_killed_for_memory(name) for name in ("pod/one", "pod/gone")] == [True, False]
+
+
+@pytest.mark.parametrize(("shares", "weight"), [(0, 0), (2, 1), (133, 21), (256, 35), (1024, 100), (262144, 10000)])
+def test_shares_become_the_weight_that_runc_writes(shares: int, weight: int) -> None:
+    assert weight_of_shares(shares) == weight
