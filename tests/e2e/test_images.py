@@ -207,17 +207,21 @@ class ForEveryUser:
             "securityContext": {"privileged": True},
             "volumeMounts": [{**shared, "mountPropagation": "Bidirectional"}],
         }
-        container = {
+        container: dict[str, Any] = {
             "volumeMounts": [shared, {"name": "page", "mountPath": "/usr/share/nginx/html/index.html", "subPath": "index.html"}],
             "startupProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 100},
             "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 1},
             "workingDir": "/not/yet",
         }
         volumes = [{"name": "page", "configMap": {"name": "page"}}, {"name": "shared", "hostPath": {"path": "/mnt"}}]
-        run(mine, "all", "nginx:1.27", container, initContainers=[mounter], volumes=volumes, shareProcessNamespace=True)
+        container["volumeMounts"].append({"name": "missing", "mountPath": "/missing"})
+        volumes.append({"name": "missing", "hostPath": {"path": "/lib/no-such/modules"}})
+        context = {"sysctls": [{"name": "kernel.shm_rmid_forced", "value": "1"}]}
+        run(mine, "all", "nginx:1.27", container, initContainers=[mounter], volumes=volumes, shareProcessNamespace=True, securityContext=context)
         mine.kubectl.wait("condition=Ready", "pod/all")
         script = "pwd; cat /shared/in/a /run/secrets/kubernetes.io/serviceaccount/namespace; echo; wget -qO- 127.0.0.1"
         assert mine.kubectl.exec("all", script).splitlines() == ["/not/yet", "mounted", "default", "from a volume"]
+        assert mine.kubectl.exec("all", "touch /missing/a; cat /proc/sys/kernel/shm_rmid_forced") == "1\n"
         assert "/rootfs" not in mine.on("controlplane", "cat", "/proc/mounts")
 
     def test_an_image_of_many_layers_is_a_read_only_volume(self, mine: Cluster) -> None:

@@ -16,7 +16,7 @@ from kubette.client.rest import Client
 from kubette.cluster_dns import names, plugin_options, server
 from kubette.cluster_dns.cache import Cache
 from kubette.cluster_dns.corefile import CorefileError, Directive, Server, parse
-from kubette.cluster_dns.forwarder import Forwarder
+from kubette.cluster_dns.forwarder import Forwarder, Route, Router
 from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Resolver
@@ -177,17 +177,26 @@ def _hosts_file(path: Path) -> list[list[str]]:
 
 
 def _forwarder(block: Server, metrics: QueryMetrics) -> Forwarder | None:
-    forward = block.directives.get("forward")
-    if forward is None:
-        return None
+    try:
+        routes = [_route(forward, metrics) for forward in block.forwards]
+    except ValueError as error:
+        raise CorefileError(f"plugin/forward: {error}") from error
+    return Router(routes, SYSTEM_CLOCK, metrics) if routes else None
+
+
+def _route(forward: Directive, metrics: QueryMetrics) -> Route:
+    if len(forward.arguments) < 2:
+        raise ValueError("Wrong argument count or unexpected line ending after 'forward'")
+    zone, *targets = forward.arguments
     servers: list[tuple[str, int]] = []
-    for target in forward.arguments[1:]:
+    for target in targets:
         if target.startswith("/"):
             servers += [(address, 53) for address in _nameservers(Path(target))]
         else:
             host, _, port = target.removeprefix("dns://").partition(":")
             servers.append((host, int(port or 53)))
-    return Forwarder(servers, 0, SYSTEM_CLOCK, metrics)
+    excepted = names.zones_of(forward.option("except") or ())
+    return Route(names.zones_of([zone]), excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics))
 
 
 def _nameservers(path: Path) -> list[str]:

@@ -31,6 +31,7 @@ class Server:
     port: int
     directives: dict[str, Directive]
     stubs: "list[Server]" = field(default_factory=list)
+    forwards: list[Directive] = field(default_factory=list)  # The one plugin that a block may name several times.
 
 
 def parse(text: str) -> Server:
@@ -64,6 +65,9 @@ def parse(text: str) -> Server:
             if name not in _KNOWN:
                 raise CorefileError(f"Corefile:{number} - Error during parsing: Unknown directive '{name}'")
             current[0].directives[name] = Directive(name, arguments)
+            if name == "forward":
+                for server in current:
+                    server.forwards.append(current[0].directives[name])
             directive = current[0].directives[name] if opened else None
     if current or not servers:
         raise CorefileError("Corefile: expected closed server blocks")

@@ -2,10 +2,11 @@
 
 import asyncio
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 import dnslib
 
-from kubette.cluster_dns import cache
+from kubette.cluster_dns import cache, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.stdx.clock import Clock
 
@@ -34,6 +35,36 @@ class Forwarder:
                         return await (_exchange_tcp if tcp else _exchange)(wire, server)
                 except (OSError, TimeoutError, asyncio.IncompleteReadError):
                     continue
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """One `forward` directive: the names that it takes, and its servers."""
+
+    zones: tuple[str, ...]
+    excepted: tuple[str, ...]
+    forwarder: Forwarder
+
+    def takes(self, name: str) -> bool:
+        if name in self.zones:
+            return True
+        is_excepted = names.closest_zone(name, self.excepted) is not None
+        return names.closest_zone(name, self.zones) is not None and not is_excepted
+
+
+class Router(Forwarder):
+    """All `forward` directives of a server block. The first that takes a name is asked."""
+
+    def __init__(self, routes: Sequence[Route], clock: Clock, metrics: QueryMetrics) -> None:
+        super().__init__((), 0, clock, metrics)
+        self._routes = routes
+
+    async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes | None:
+        name = names.normalize(str(query.q.qname))
+        for route in self._routes:
+            if route.takes(name):
+                return await route.forwarder.ask(query, wire, tcp)
         return None
 
 

@@ -15,10 +15,10 @@ WEB = "web.default.svc.cluster.local"
 
 
 class Server:
-    """The resolver that a Corefile describes, with a few objects. Names outside the cluster have one address."""
+    """The resolver that a Corefile describes, with a few objects. A server outside answers with its own address."""
 
     def __init__(self, kubernetes: str = "", more: str = "") -> None:
-        text = f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\nforward . 192.0.2.53\n{more}\n}}"
+        text = f".:53 {{\nkubernetes cluster.local in-addr.arpa ip6.arpa {{\n{kubernetes}\n}}\n{more}\nforward . 192.0.2.7\n}}"
         block = corefile.parse(text)
         plugin = app._kubernetes(block)
         self.zone = plugin.zone
@@ -53,7 +53,8 @@ class Server:
 def outside(monkeypatch: pytest.MonkeyPatch) -> None:
     async def ask(self: Forwarder, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes:
         reply = query.reply(aa=0)
-        reply.add_answer(dnslib.RR(query.q.qname, ttl=600, rdata=dnslib.A("192.0.2.7")))
+        host, _ = self._servers[0]
+        reply.add_answer(dnslib.RR(query.q.qname, ttl=600, rdata=dnslib.A(host)))
         return bytes(reply.pack())
 
     monkeypatch.setattr(Forwarder, "ask", ask)
@@ -77,6 +78,9 @@ def outside(monkeypatch: pytest.MonkeyPatch) -> None:
         ("", "", "9.9.9.10.in-addr.arpa", "NXDOMAIN"),
         ("fallthrough 10.0.0.0/7", "", "9.9.9.11.in-addr.arpa", "600 192.0.2.7"),
         ("fallthrough", "", "ghost.cluster.local", "600 192.0.2.7"),
+        ("", "forward corp.test 192.0.2.8", "a.corp.test", "600 192.0.2.8"),
+        ("", "forward corp.test 192.0.2.8", "example.com", "600 192.0.2.7"),
+        ("", "forward corp.test 192.0.2.8 {\nexcept www.corp.test\n}", "www.corp.test", "600 192.0.2.7"),
         ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", "a.test", "3600 192.0.2.1"),
         ("", "hosts /dev/null {\n192.0.2.1 a.test\n}", WEB, "SERVFAIL"),
         ("", "hosts /dev/null test {\n192.0.2.1 a.test\n}", WEB, "5 10.96.0.5"),
