@@ -291,10 +291,13 @@ def test_a_pod_that_does_not_fit_is_rejected(node: Node) -> None:
 
 
 def test_containers_survive_the_kubelet(node: Node) -> None:
-    node.create(pod("survivor", "exec sleep 1001"))
+    port = {"ports": [{"containerPort": 80, "hostPort": 8080}]}
+    node.create(pod("survivor", "exec sleep 1001", container=port))
     before = eventually(lambda: found if (found := status_of(node, "survivor"))["phase"] == "Running" else None)
     node.stop(signal.SIGKILL)
+    node.create(pod("a-rival", "true", container=port))
     node.start()
+    assert wait_failed(node, "a-rival")["reason"] == "NodePorts"
     eventually(lambda: node.ask("/pods")[0] == 200 and "survivor" in node.ask("/pods")[1])
     after = status_of(node, "survivor")
     assert after["containerStatuses"] == before["containerStatuses"]

@@ -223,8 +223,8 @@ async def _api_pods(api: ApiSource, node: NodeState, agent: Agent, mirrors: Mirr
     assert node.informer is not None
     await node.informer.wait_synced()
     async with Scope() as scope:
-        scope.start(api.run(), name="pods reflector")
-        await api.informer.wait_synced()
+        scope.start(api.run(), name="api source")
+        await api.wait_synced()
         mirrors.poke()
         evictions.poke()
         agent.housekeeping_wake.set()

@@ -5,6 +5,7 @@ not begin with a dot counts, an editor's backup too. When two describe the same 
 A file that cannot be parsed leaves the pod it described before as it is: a half-written manifest must not kill etcd.
 """
 
+import asyncio
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -20,6 +21,7 @@ from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.sources import static_pods
 from kubette.stdx import inotify
 from kubette.stdx.clock import Clock
+from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
@@ -137,8 +139,6 @@ class FileSource:
 
     async def run(self) -> None:
         """Follow the directory until cancelled."""
-        import asyncio
-
         with inotify.Watcher() as watcher:
             watched: tuple[int, int] | None = None
             while True:
@@ -164,18 +164,38 @@ class ApiSource:
 
     def __init__(self, client: Client, node_name: str, put: Callable[[Pod], None], remove: Callable[[Pod], None]) -> None:
         self.informer = Informer(client, resources.PODS, field_selector=f"spec.nodeName={node_name}")
-
-        def replaced(old: Pod, new: Pod) -> None:
-            if pod_spec.uid(old) != pod_spec.uid(new):
-                # Deleted and created again under the same name between two looks.
-                remove(old)
-            put(new)
-
-        self.informer.add_handler(Handler(put, replaced, remove))
+        self._put = put
+        self._remove = remove
+        self._synced = asyncio.Event()
 
     @property
     def has_synced(self) -> bool:
-        return self.informer.has_synced
+        return self._synced.is_set()
+
+    async def wait_synced(self) -> None:
+        """Wait until the kubelet has been told of all pods of the first list."""
+        await self._synced.wait()
 
     async def run(self) -> None:
-        await self.informer.run()
+        async with Scope() as scope:
+            scope.start(self.informer.run(), name="pods reflector")
+            await self.informer.wait_synced()
+            # Pods that already run are admitted first and then the oldest, so that no newcomer takes their room.
+            for pod in sorted(self.informer.list(), key=_seniority):
+                try:
+                    self._put(pod)
+                except Exception as error:
+                    log.error("Failed to add a pod", err=error, pod=pod_spec.key(pod))
+            self.informer.add_handler(Handler(self._put, self._replaced, self._remove))
+            self._synced.set()
+            await scope.wait()
+
+    def _replaced(self, old: Pod, new: Pod) -> None:
+        if pod_spec.uid(old) != pod_spec.uid(new):
+            # Deleted and created again under the same name between two looks.
+            self._remove(old)
+        self._put(new)
+
+
+def _seniority(pod: Pod) -> tuple[bool, str]:
+    return not pod_spec.has_begun(pod), pod["metadata"].get("creationTimestamp") or ""
