@@ -16,7 +16,7 @@ from harness.api_answers import Server, Specimen, steady
 from harness.api_in_process import Answer
 from kubette.apimachinery.schema import Schemas
 
-LEVELS = ("verdict", "result", "text")
+LEVELS = ("verdict", "result", "text", "raw")
 SHOWN_MAX = 240
 
 
@@ -53,9 +53,23 @@ def with_our_departure(real: Server) -> Server:
 
 def _levels(answer: Answer) -> tuple[Any, ...]:
     if answer.status < 400:
-        return answer.status, steady(answer.body), sorted(answer.warnings)
+        return answer.status, steady(answer.body), sorted(answer.warnings), _empty_fields(answer.body)
     causes = {(cause.get("field"), cause.get("reason")) for cause in answer.body.get("details", {}).get("causes", ())}
-    return answer.status, causes or answer.body.get("reason"), (steady(answer.body["message"]), sorted(answer.warnings))
+    return answer.status, causes or answer.body.get("reason"), (steady(answer.body["message"]), sorted(answer.warnings)), set()
+
+
+def _empty_fields(value: Any, path: str = "") -> set[str]:
+    """List the fields that `steady` leaves out for being empty, with the way each is written."""
+    if value in (None, "", [], {}):
+        return {f"{path}={json.dumps(value)}"}
+    found: set[str] = set()
+    if isinstance(value, dict):
+        for name in value.keys() - {"managedFields"}:
+            found |= _empty_fields(value[name], f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            found |= _empty_fields(item, f"{path}[{index}]")
+    return found
 
 
 class Tally:
@@ -66,7 +80,12 @@ class Tally:
     def add(self, way: str, what: str, ours: Answer, real: Answer) -> None:
         level = [*(one == other for one, other in zip(_levels(ours), _levels(real), strict=True)), False].index(False)
         self._agreed.setdefault(way, Counter())[level] += 1
-        if level < len(LEVELS):
+        if level == LEVELS.index("raw"):
+            ours_empty = _empty_fields(ours.body)
+            real_empty = _empty_fields(real.body)
+            only = f"  ours only {sorted(ours_empty - real_empty)}\n  real only {sorted(real_empty - ours_empty)}"
+            self._differences.append((level, f"raw: {way} {what[:SHOWN_MAX]}\n{only}"))
+        elif level < len(LEVELS):
             texts = [
                 f"{one.status} {json.dumps(steady(one.body['message'] if one.status >= 400 else one.body))} {one.warnings}" for one in (ours, real)
             ]
@@ -114,5 +133,6 @@ async def compare_kind(servers: Sequence[Server], tally: Tally, specimen: Specim
         said = {"status": odd_objects.odd(rng, {}, schema.properties["status"])[0]}
         answers = await asyncio.gather(*(specimen.ask(server, "status", said) for server in servers))
         tally.add("status", f"{kind.kind} {json.dumps(said)}", *answers)
+    tally.add("get", kind.kind, *await asyncio.gather(*(server("GET", specimen.path) for server in servers)))
     tally.add("table", kind.kind, *await asyncio.gather(*(specimen.ask(server, "table", {}) for server in servers)))
     await asyncio.gather(*map(specimen.remove, servers))

@@ -59,6 +59,7 @@ class Field(NamedTuple):
     type: "Type"
     json: str  # empty where its fields stand among those of its owner
     omits_empty: bool
+    omits_zero: bool
 
 
 @dataclass(frozen=True)
@@ -99,4 +100,5 @@ class Type:
             at = self._at(_HEAD + 8) + 24 * index
             name, tag, is_embedded = self.program.name(self.program.number(at))
             json, *options = found[1].split(",") if (found := re.search(r'json:"([^"]*)"', tag)) else [""]
-            yield Field(name, Type(self.program, self.program.number(at + 8)), json or ("" if is_embedded else name), "omitempty" in options)
+            json = json or ("" if is_embedded else name)
+            yield Field(name, Type(self.program, self.program.number(at + 8)), json, "omitempty" in options, "omitzero" in options)

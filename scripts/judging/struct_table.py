@@ -1,10 +1,11 @@
-"""Makes `apimachinery/go_structs.json` of upstream's kube-apiserver; `apimachinery/go_structs.py` says what it holds.
+"""Makes `go_structs.json` and `zero_values.json` of upstream's kube-apiserver. The modules of the same names in `apimachinery/` say what they hold.
 
 Upstream has each struct twice: as a version of the API, and as the server's own. Fields of the same name in Go are the same field.
 """
 
 import json
 import re
+from collections.abc import Mapping
 from pathlib import Path
 
 from judging.go_types import BOOL, MAP, POINTER, SLICE, STRING, STRUCT, Program, Type
@@ -13,6 +14,7 @@ from kubette.api.kinds import KINDS
 # Structs that JSON shows as one value, and how they look when nothing was said.
 _SCALARS = {"Quantity": "0", "IntOrString": 0, "Time": None, "MicroTime": None, "RawExtension": None, "FieldsV1": None, "Duration": "0s"}
 _ZEROS = {BOOL: False, STRING: "", **dict.fromkeys(range(2, 15), 0)}
+_SERVED_PACKAGE = re.compile(r"k8s\.io/(api|(apimachinery|apiextensions-apiserver|kube-aggregator)/pkg/apis)/\w+/v\d+")
 _PLAIN = re.compile(r"(\[\]|map\[string\])*(string|bool|u?int\d+|float64)")
 
 
@@ -24,7 +26,36 @@ def made_of(program: Path) -> str:
         served, own = structs.get((f"k8s.io/api/{group}/{kind.version}", kind.kind)), structs.get((f"k8s.io/kubernetes/pkg/apis/{group}", kind.kind))
         if served and own and kind.gv == kind.stored_gv:
             _add(table, served, own)
-    return "{\n" + ",\n".join(f'"{name}":{json.dumps(table[name], separators=(",", ":"))}' for name in sorted(table)) + "\n}\n"
+    return _one_row_a_line(table)
+
+
+def zero_values_of(program: Path) -> str:
+    table = {}
+    for found in Program(program).structs():
+        if _SERVED_PACKAGE.fullmatch(found.package) and found.name[0].isupper() and found.name not in _SCALARS:
+            group, version = found.package.split("/")[-2:]
+            table[f"{group}.{version}.{found.name}"] = _always_written(found)
+    return _one_row_a_line(table)
+
+
+def _always_written(struct: Type) -> dict[str, object]:
+    """Return the fields that encoding/json writes for a struct in which nothing is set. It does not honour `omitempty` on a struct."""
+    written: dict[str, object] = {}
+    for field in struct.fields():
+        if not field.json:
+            written |= _always_written(field.type) if field.type.kind == STRUCT else {}
+        elif field.json == "-" or field.omits_zero:
+            continue
+        elif field.type.kind == STRUCT:
+            written[field.json] = _SCALARS.get(field.type.name, {})
+        elif not field.omits_empty:
+            written[field.json] = _ZEROS.get(field.type.kind)
+    return written
+
+
+def _one_row_a_line(table: Mapping[str, object]) -> str:
+    rows = [f'"{name}":{json.dumps(table[name], separators=(",", ":"))}' for name in sorted(table)]
+    return "{\n" + ",\n".join(rows) + "\n}\n"
 
 
 def _add(table: dict[str, list[list[object]]], served: Type, own: Type) -> str:

@@ -5,6 +5,7 @@ Duplicate keys are legal JSON (the last one wins) but upstream's field validatio
 
 import json
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -158,6 +159,22 @@ def duplicate_keys(body: bytes) -> tuple[str, ...]:
     paths: dict[int, str] = {}
     _paths(root, "", paths)
     return tuple(dict.fromkeys(f"{paths.get(holder, '')}.{key}".lstrip(".") for holder, key in repeated))
+
+
+def key_paths(body: bytes) -> Iterator[str]:
+    """Yield the path of every key of a JSON text in the order of the text, repeated keys included."""
+    return _key_paths(json.loads(_mended(body), object_pairs_hook=tuple), "")
+
+
+def _key_paths(value: Any, path: str) -> Iterator[str]:
+    if isinstance(value, tuple):
+        for key, item in value:
+            inner = f"{path}.{key}" if path else key
+            yield inner
+            yield from _key_paths(item, inner)
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _key_paths(item, f"{path}[{index}]")
 
 
 def _paths(value: Any, path: str, paths: dict[int, str]) -> None:

@@ -13,13 +13,17 @@ from kubette.client.delegated_auth import DelegatedAuth
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, metrics, tls, version
 from kubette.component_base.run import StartupError
+from kubette.component_base.slis import Slis
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 
 def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[str, health.Check]) -> web.Application:
     app = web.Application(middlewares=[auth.middleware()], client_max_size=1 << 20)
+    slis = Slis(SYSTEM_CLOCK.wall())
     for path in ("/healthz", "/livez", "/readyz"):
-        health.install(app, path, checks)
+        health.install(app, path, checks, slis)
+    health.install_slis(app, slis)
 
     async def show_metrics(_: web.Request) -> web.Response:
         return web.Response(text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})

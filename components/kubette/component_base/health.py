@@ -4,11 +4,14 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 
+from kubette.component_base.slis import CONTENT_TYPE, PATH, Slis
+
 Check = Callable[[], Awaitable[str | None]]  # answers None when healthy, else the reason
 
 
-def install(app: web.Application, path: str, checks: dict[str, Check]) -> None:
+def install(app: web.Application, path: str, checks: dict[str, Check], slis: Slis | None = None) -> None:
     """Serve `path` and `path/<name>`; any failing check makes it a 500 that names the check."""
+    endpoint = path.strip("/")
 
     async def all_checks(request: web.Request) -> web.Response:
         excluded = set(request.query.getall("exclude", []))
@@ -18,12 +21,13 @@ def install(app: web.Application, path: str, checks: dict[str, Check]) -> None:
                 lines.append(f"[+]{name} excluded: ok")
                 continue
             reason = await check()
+            if slis is not None:
+                slis.observe(name, endpoint, is_healthy=reason is None)
             if reason is None:
                 lines.append(f"[+]{name} ok")
             else:
                 lines.append(f"[-]{name} failed: reason withheld")
                 failed.append(name)
-        endpoint = path.strip("/")
         if failed:
             return web.Response(status=500, text="\n".join(lines) + f"\n{endpoint} check failed\n")
         return web.Response(text="\n".join(lines) + f"\n{endpoint} check passed\n" if "verbose" in request.query else "ok")
@@ -37,6 +41,15 @@ def install(app: web.Application, path: str, checks: dict[str, Check]) -> None:
 
     app.router.add_get(path, all_checks)
     app.router.add_get(path + "/{name:.+}", one_check)
+
+
+def install_slis(app: web.Application, slis: Slis) -> None:
+    """Serve the results of the checks that were installed with `slis`."""
+
+    async def show(_: web.Request) -> web.Response:
+        return web.Response(text=slis.render(), headers={"Content-Type": CONTENT_TYPE})
+
+    app.router.add_get(PATH, show)
 
 
 async def _ping() -> str | None:

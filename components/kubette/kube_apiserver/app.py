@@ -170,7 +170,7 @@ class App:
         async def shutdown() -> str | None:
             return "process is shutting down" if self._stopping else None
 
-        return {"shutdown": shutdown}
+        return {"informer-sync": self.post_start.check_informers, "shutdown": shutdown}
 
     async def _check_etcd(self) -> str | None:
         try:

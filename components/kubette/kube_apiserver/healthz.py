@@ -2,8 +2,10 @@
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
 
+from kubette.component_base.slis import Slis
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 Check = Callable[[], Awaitable[str | None]]  # None when healthy, else the reason (which is not shown)
 
@@ -15,6 +17,7 @@ class Health:
     """
 
     def __init__(self, checks: Mapping[str, Check], readiness: Mapping[str, Check], not_of_life: Collection[str] = ()) -> None:
+        self.slis = Slis(SYSTEM_CLOCK.wall())
         self._checks = dict(checks)
         self._readiness = dict(readiness)
         self._of_life = {name: check for name, check in checks.items() if name not in not_of_life}
@@ -34,6 +37,7 @@ class Health:
                 lines.append(f"[+]{check} excluded: ok\n")
                 continue
             reason = await run()
+            self.slis.observe(check, endpoint, is_healthy=reason is None)
             failed = failed or reason is not None
             lines.append(f"[+]{check} ok\n" if reason is None else f"[-]{check} failed: reason withheld\n")
         unknown = sorted(excluded - set(checks))

@@ -7,7 +7,7 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
-from kubette.component_base import version
+from kubette.component_base import slis, version
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer
@@ -52,6 +52,8 @@ class NonResources:
             return Answer(orjson.dumps(version.version_info(), option=JSON_INDENTED))
         if path == "/metrics":
             return Answer(self._core.metrics.render().encode(), content_type="text/plain; version=0.0.4; charset=utf-8")
+        if path == slis.PATH:
+            return Answer(self._health.slis.render().encode(), content_type=slis.CONTENT_TYPE)
         if path == "/":
             return Answer(orjson.dumps({"paths": self.paths()}, option=JSON_INDENTED))
         page = self._pages.get(path)
@@ -72,7 +74,7 @@ class NonResources:
             if group:
                 out.append(f"/apis/{group}")
                 out += [f"/apis/{group}/{one}" for one in versions]
-        out += ["/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
+        out += ["/healthz", "/livez", "/metrics", slis.PATH, "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
         return sorted(out)
 
     def _discover(self, request: web.BaseRequest, path: str) -> Answer:

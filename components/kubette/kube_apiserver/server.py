@@ -215,7 +215,7 @@ class Server:
         if resource.deprecation:
             warnings.append(resource.deprecation)
         transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
-        form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom)
+        form = negotiation.negotiate(request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource))
         call = Call(core, request, info, user, resource, audit_id, request.query, form, warnings, trail)
         return await handler(call)
 
@@ -233,14 +233,16 @@ class Server:
         """Raises NotFound or MethodNotAllowed."""
         kind = resource.kind
         if info.subresource:
+            # OPTIONS has no verb of its own. Only a proxy takes it, and passes it on.
+            verb = info.verb or ("get" if info.subresource == "proxy" else "")
             # Else a role in one namespace would reach the status and the proxy of every node.
             if bool(info.namespace) != kind.namespaced and kind.resource != "namespaces":
                 raise status.path_not_found()
-            found = self._subresources.get((kind.resource, info.subresource, info.verb)) or self._subresources.get(("", info.subresource, info.verb))
+            found = self._subresources.get((kind.resource, info.subresource, verb)) or self._subresources.get(("", info.subresource, verb))
             row = kind.subresource(info.subresource)
             if row is None or row.since > resource.minor:
                 raise status.not_found(kind.group_resource, info.name) if kind.is_custom else status.path_not_found()
-            if found is None or info.verb not in row.verbs:
+            if found is None or verb not in row.verbs:
                 raise status.method_not_allowed()
             return found
         if bool(info.namespace) != kind.namespaced and info.verb not in ("list", "watch", "deletecollection") and kind.resource != "namespaces":
@@ -281,6 +283,11 @@ def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> A
 def is_in_scope(info: RequestInfo, resource: Definition) -> bool:
     """Across namespaces, objects can only be listed and watched."""
     return (bool(info.namespace) or info.verb in ("list", "watch")) if resource.kind.namespaced else not info.namespace
+
+
+def has_table(info: RequestInfo, resource: Definition) -> bool:
+    """Reviews and bindings are not stored, and have no columns."""
+    return "list" in resource.kind.verbs and info.subresource not in ("binding", "eviction", "token")
 
 
 def is_long_running(info: RequestInfo) -> bool:

@@ -49,8 +49,8 @@ class Request(Protocol):
     async def shown(self, obj: dict[str, Any] | None, version: Version) -> dict[str, Any] | None:
         """An object of the attributes in that version; not to be changed."""
 
-    async def taken(self, changed: dict[str, Any], version: Version) -> dict[str, Any]:
-        """The way back: typed, pruned and with its defaults. Raises InternalError."""
+    async def taken(self, changed: dict[str, Any], version: Version, before: dict[str, Any] | None = None) -> dict[str, Any]:
+        """The way back: typed, pruned and with its defaults. `before` is the object that was shown. Raises InternalError."""
 
 
 @dataclass(slots=True)

@@ -25,11 +25,34 @@ RETRY_S = 0.5
 PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another server was faster, etcd is away
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
+# The tasks behind these hooks start together with the server, so the hooks have finished as soon as the others begin.
+STARTED_WITH_THE_SERVER = (
+    "start-apiserver-admission-initializer",
+    "generic-apiserver-start-informers",
+    "priority-and-fairness-config-consumer",
+    "priority-and-fairness-filter",
+    "start-apiextensions-informers",
+    "start-apiextensions-controllers",
+    "start-service-ip-repair-controllers",
+    "start-kube-aggregator-informers",
+    "apiservice-status-local-available-controller",
+    "apiservice-status-remote-available-controller",
+    "apiservice-discovery-controller",
+    "kube-apiserver-autoregistration",
+    "apiservice-openapi-controller",
+    "apiservice-openapiv3-controller",
+)
+STORAGE_READINESS_SINCE = 36
+
 Hook = Callable[[], Awaitable[None]]
 
 
 def _read(path: str) -> str:
     return Path(path).read_text() if path else ""
+
+
+async def _started() -> None:
+    """There is nothing to wait for."""
 
 
 class PostStart:
@@ -41,7 +64,10 @@ class PostStart:
         self._done: set[str] = set()
         self._service: KubernetesService | None = None
         self._client, self._config = client, config
-        self._hooks: dict[str, Hook] = {"start-system-namespaces-controller": self._namespaces}
+        self._hooks: dict[str, Hook] = dict.fromkeys(STARTED_WITH_THE_SERVER, _started)
+        if core.resources.table.minor >= STORAGE_READINESS_SINCE:
+            self._hooks["storage-readiness"] = self._storage
+        self._hooks["start-system-namespaces-controller"] = self._namespaces
         if "RBAC" in config.options.authorization_mode:
             self._hooks["rbac/bootstrap-roles"] = self._rbac
         self._hooks["scheduling/bootstrap-system-priority-classes"] = self._priority_classes
@@ -57,7 +83,13 @@ class PostStart:
             self._hooks["bootstrap-controller"] = self._kubernetes
 
     def checks(self) -> dict[str, Check]:
-        return {f"poststarthook/{name}": self._check(name) for name in self._hooks}
+        checks = {f"poststarthook/{name}": self._check(name) for name in self._hooks}
+        checks["autoregister-completion"] = self._check("apiservice-registration-controller")
+        return checks
+
+    async def check_informers(self) -> str | None:
+        """Admission and authorization read watch caches, and the first of those is filled when the namespaces exist."""
+        return await self._check("start-system-namespaces-controller")()
 
     def _check(self, name: str) -> Check:
         async def check() -> str | None:
@@ -100,6 +132,10 @@ class PostStart:
         """Take this server out of the endpoints of `kubernetes`."""
         if self._service is not None and "bootstrap-controller" in self._done:
             await self._attempt("withdraw", self._service.withdraw)
+
+    async def _storage(self) -> None:
+        """Watch caches are filled on first use, so storage is ready when etcd responds."""
+        await self._core.feed.probe()
 
     async def _namespaces(self) -> None:
         for name in objects.SYSTEM_NAMESPACES:

@@ -4,8 +4,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+import orjson
+
 from kubette.api import conversions
 from kubette.api.kinds import Kind
+from kubette.apimachinery import validation, zero_values
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.openapi import Published
 from kubette.kube_apiserver.kinds.strategy import Strategy
@@ -73,13 +76,29 @@ class Definition:
     def to_stored(self, obj: Object) -> Object:
         return obj if self.is_stored_version else conversions.convert(obj, self.stored.gv)
 
+    def _layout(self) -> zero_values.Layout:
+        if self.kind.is_custom or self.schema is None:
+            return zero_values.Layout()
+        return zero_values.layout_of(self.schema, self.minor)
+
+    def with_zero_values(self, obj: Object) -> Object:
+        """Return an object of this group-version with the unset fields that upstream writes. The argument is left alone."""
+        if self.kind.is_custom:
+            return obj
+        filled: Object = validation.copy(obj)
+        self._layout().fill(filled)
+        return filled
+
     def encoded(self, found: Record) -> bytes:
-        """The record in this group-version; shared bytes when it is stored in it."""
-        if self.is_stored_version:
+        """Return the record as JSON in this group-version. The bytes are made once, and shared by all lists and watchers."""
+        if self.kind.is_custom and self.is_stored_version:
             return found.data
         return found.view(self.kind.api_version, self._encode)
 
     def _encode(self, found: Record) -> bytes:
         obj = self.to_served(found.object())
+        changed = self._layout().fill(obj)
+        if self.is_stored_version:
+            return orjson.dumps(obj) if changed else found.data
         revision = obj["metadata"].get("resourceVersion", "0")
         return record.with_revision(record.head_of(self.kind.api_version, self.kind.kind), record.encode(obj), int(revision))

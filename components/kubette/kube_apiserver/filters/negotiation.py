@@ -33,7 +33,7 @@ class Form:
 PLAIN = Form()
 
 
-def negotiate(accept: str, transforms: bool = True, is_custom: bool = False) -> Form:
+def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has_table: bool = True) -> Form:
     """The first form, in the client's order of preference, that the objects have. Raises NotAcceptable."""
     if not accept or accept in ("*/*", JSON):
         return PLAIN
@@ -49,10 +49,12 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False) -> 
             clauses.append((-quality, position, media.lower(), values))
     for _, _, media, values in sorted(clauses, key=lambda c: (c[0], c[1])):
         form = _form(media, values, transforms)
+        if form is not None and form.transform == "Table" and not has_table:
+            continue
         # Of a custom kind only the metadata has a message.
         if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
-    if is_custom:  # upstream's router, which refuses in its own words, is not on their way
+    if is_custom or not has_table:  # upstream's router, which refuses in its own words, is not on their way
         raise status.ApiError(406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}")
     raise status.not_acceptable(ENCODABLE)
 

@@ -23,6 +23,7 @@ from kubette.component_base import http1, tls, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
 
 DIAL_TIMEOUT_S = 10.0
@@ -177,7 +178,8 @@ async def stream(
                 response.headers.add(name, value)
         is_page = page_prefix and response.content_type == "text/html" and "Content-Encoding" not in response.headers
         page = bytearray()
-        response.enable_chunked_encoding()
+        if request.method != "HEAD":
+            response.enable_chunked_encoding()
         await response.prepare(request)
         audit.started(request, code)
         with contextlib.suppress(ConnectionError, http1.ProtocolError):
@@ -193,6 +195,18 @@ async def stream(
             await response.write(proxied_links.rewritten(bytes(page), place, page_prefix))
         await response.write_eof()
         return response
+    finally:
+        backend.writer.close()
+
+
+async def log_over_websocket(dialer: Opener, request: web.BaseRequest, location: Location) -> Answer | web.StreamResponse:
+    """Ask the kubelet for a log. The client's connection is upgraded only when the kubelet has agreed."""
+    backend = http1.Asking(*await dialer.open(location, True))
+    try:
+        head = await _ask(backend, request, location, (), upgrade=False, method="GET")
+        if not 200 <= head.status <= 206:
+            return _refusal(head.status, await backend.read_beginning(REFUSAL_BYTES_MAX))
+        return await websocket_log.send(request, backend)
     finally:
         backend.writer.close()
 

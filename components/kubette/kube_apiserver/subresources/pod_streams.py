@@ -8,7 +8,7 @@ from kubette.apimachinery import meta, status
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.proxying import kubelet_location, node_proxy
+from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.verbs import write
@@ -55,6 +55,8 @@ async def _admit(call: Call) -> None:
 async def log(call: Call) -> Streamed:
     pod = await _pod(call)
     location = await _kubelet(call, pod, kubelet_location.log_target(pod, call.query))
+    if websocket_log.is_wanted(call.request):
+        return await node_proxy.log_over_websocket(call.core.dialer, call.request, location)
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=True, method="GET", checked=True)
 
 
@@ -84,7 +86,7 @@ async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
     if "upgrade" in call.request.headers.get("Connection", "").lower():
         return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=kubelet)
     path = call.request.rel_url.raw_path
-    if not call.info.tail:
+    if not call.info.tail and call.request.method in ("GET", "HEAD"):
         # A page's relative links need a path that ends with a slash.
         return web.Response(status=301, headers={"Location": f"{path}/{_query(call)}"})
     prefix = path.removesuffix(call.info.tail)

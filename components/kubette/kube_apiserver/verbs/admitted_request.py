@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery import gvk, status, validation
+from kubette.apimachinery import gvk, status, validation, zero_values
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.kube_apiserver.admission.interfaces import Operation, Version
 from kubette.kube_apiserver.catalogue.definition import Definition
@@ -57,9 +57,8 @@ class AdmittedRequest:
     async def shown(self, obj: Object | None, version: Version) -> Object | None:
         if obj is None or self.body_kind is not None:
             return obj
-        kind = self._resource_of(version).kind
-        obj = await self.call.resource.convert(obj, kind)
-        return {**obj, "status": {}} if self._always_has_status and "status" not in obj else obj
+        resource = self._resource_of(version)
+        return resource.with_zero_values(await self.call.resource.convert(obj, resource.kind))
 
     @property
     def _always_has_status(self) -> bool:
@@ -67,7 +66,7 @@ class AdmittedRequest:
         kind = self.call.resource.kind
         return self.operation is Operation.create and kind.has_status() and not kind.is_custom
 
-    async def taken(self, changed: Object, version: Version) -> Object:
+    async def taken(self, changed: Object, version: Version, before: Object | None = None) -> Object:
         resource, kind = self._resource_of(version), version.kind
         schema = resource.schema if self.body_kind is None else self.call.core.resources.schemas.for_gvk(*kind)
         changed["apiVersion"], changed["kind"] = kind.api_version, kind.kind
@@ -80,10 +79,19 @@ class AdmittedRequest:
             raise status.internal(str(error)) from None
         if self.body_kind is None:
             changed = await resource.convert(changed, self.call.resource.stored)
+            drop_zero_values(self.call, changed, before or {})
             self.call.resource.strategy.default(changed)
             if self._always_has_status and self.call.resource.strategy.initial_status is not None:
                 changed.pop("status", None)
         return changed
+
+
+def drop_zero_values(call: Call, new: Object, old: Object) -> None:
+    """Take out of `new` what was added to `old` when it was shown. Both are in the stored version."""
+    served = call.core.resources
+    schema = None if call.resource.kind.is_custom else served.schemas.for_gvk(*call.resource.stored.gvk)
+    if schema is not None:
+        zero_values.layout_of(schema, served.table.minor).drop_added(new, old)
 
 
 def of(call: Call, operation: Operation, obj: Object | None, delete_options: Object) -> AdmittedRequest:

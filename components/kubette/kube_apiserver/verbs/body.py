@@ -37,7 +37,7 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
             raise status.bad_request(f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})")
         type_meta.check_sent(obj, call.resource.kind)
     check_kind(call, obj, api_version, kind)
-    conform(call, obj, schema, field_validation, decoded.duplicates)
+    conform(call, obj, schema, field_validation, decoded.duplicates, raw=raw if media_type == codec.JSON else b"")
     if call.resource.strategy.verbatim and media_type == codec.JSON:
         call.spelling = verbatim.with_blanks(raw, call.resource.strategy.verbatim)
     call.trail.sent(obj)
@@ -101,8 +101,12 @@ def conform(
     duplicates: tuple[str, ...] = (),
     refusal: Callable[[str, validation.DecodeError | None], ApiError] | None = None,
     sound: Collection[str] = (),
+    raw: bytes = b"",
 ) -> None:
-    """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the error of a text."""
+    """Type the object by its schema; report unknown and repeated fields as asked (fieldValidation). `refusal` makes the error of a text.
+
+    `raw` is the JSON text of the object, which gives the order of the report.
+    """
     kind, version = str(obj["kind"]), str(obj["apiVersion"])
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
     check_depth(call, obj)
@@ -118,10 +122,27 @@ def conform(
     if field_validation == validation.IGNORE or not (unknown or duplicates):
         return
     texts = [*duplicates, *validation.strict_errors(unknown)]
+    if raw and unknown and duplicates and not call.resource.kind.is_custom:
+        texts = _in_order_of_text(texts, raw)
     if field_validation == validation.STRICT:
         raise refuse(validation.strict_decoding_error(texts), None)
     for text in texts:
         call.warn(text)
+
+
+def _in_order_of_text(texts: list[str], raw: bytes) -> list[str]:
+    """Go's decoder reports unknown and repeated fields as it meets them. It does not look into an unknown field."""
+    wanted = set(texts)
+    seen: set[str] = set()
+    ordered = []
+    for path in codec.key_paths(raw):
+        unknown = f'unknown field "{path}"'
+        if unknown in wanted:
+            ordered.append(unknown)
+        elif path in seen:
+            ordered.append(f'duplicate field "{path}"')
+        seen.add(path)
+    return [text for text in dict.fromkeys(ordered) if text in wanted]
 
 
 def check_depth(call: Call, document: Object | list[Any]) -> None:

@@ -125,7 +125,10 @@ async def handle(call: Call, subresource: str = "") -> Answer:
     change = await read(call, opts.validation)
 
     async def apply_patch(old: Object) -> Object | Remove:
-        patched = change.applied_to(call, call.resource.to_served(old), call.resource.schema, kind.api_version, kind.kind, opts.validation)
+        current = call.resource.to_served(old)
+        if patch_type == JSON_PATCH:
+            current = call.resource.with_zero_values(current)  # Its paths lead through what the client has read.
+        patched = change.applied_to(call, current, call.resource.schema, kind.api_version, kind.kind, opts.validation)
         update.check_name(call, patched)
         return await _finish(call, patched, old, opts, subresource, tracked=False)
 

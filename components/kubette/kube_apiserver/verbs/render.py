@@ -5,9 +5,10 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import codec, protobuf_encoding
+from kubette.apimachinery import codec, gvk, protobuf_encoding, validation, zero_values
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
 
 Object = dict[str, Any]
@@ -30,7 +31,7 @@ def table(call: Call, records: Sequence[Record], metadata: Object, with_columns:
     version = f"meta.k8s.io/{call.form.version}"
     for row, obj in zip(rows, map(resource.to_served, stored), strict=True):
         if wanted == "Object":
-            row["object"] = obj
+            row["object"] = resource.with_zero_values(obj)
         elif wanted == "None":
             row["object"] = None
         else:
@@ -58,7 +59,7 @@ def _items(call: Call, records: Sequence[Record]) -> list[bytes]:
         return [resource.encoded(found) for found in records]
 
     def item(found: Record) -> bytes:
-        obj = partial_metadata(found.object(), names[0]) if form.transform else orjson.loads(resource.encoded(found))
+        obj = partial_metadata(found.object(), names[0]) if form.transform else resource.to_served(found.object())
         return protobuf_encoding.message(obj) if form.is_protobuf else orjson.dumps(obj)
 
     key = (names, form.is_protobuf)
@@ -89,8 +90,18 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
         listed = orjson.dumps({"continue": "", **metadata}, option=orjson.OPT_SORT_KEYS)
         parts = (api_version.encode(), b",".join(_items(call, records)), kind.encode(), listed)
         return finish(call, b'{"apiVersion":"%b","items":[%b],"kind":"%b","metadata":%b}' % parts)
-    parts = (kind.encode(), api_version.encode(), orjson.dumps(metadata), b",".join(_items(call, records)))
+    items = _items(call, records)
+    if not call.form.transform:
+        items = _without_type_meta(call, items)
+    parts = (kind.encode(), api_version.encode(), orjson.dumps(metadata), b",".join(items))
     return finish(call, b'{"kind":"%b","apiVersion":"%b","metadata":%b,"items":[%b]}' % parts)
+
+
+def _without_type_meta(call: Call, items: list[bytes]) -> list[bytes]:
+    """In a list of a built-in kind, only the list names its kind and apiVersion."""
+    head = record.head_of(*named(call))
+    short_head = b'{"metadata":{'
+    return [item.replace(head, short_head, 1) for item in items]
 
 
 def plain_bytes(call: Call, obj: Object) -> bytes:
@@ -99,6 +110,10 @@ def plain_bytes(call: Call, obj: Object) -> bytes:
 
 def plain(call: Call, obj: Object, status: int = 200) -> Answer:
     """An object that is not stored (a review, a Scale, a Status)."""
+    schema = call.core.resources.schemas.for_gvk(*gvk.of(obj))
+    if schema is not None and not call.form.is_protobuf:
+        obj = validation.copy(obj)
+        zero_values.layout_of(schema, call.core.resources.table.minor).fill(obj)
     return finish(call, plain_bytes(call, obj), status)
 
 

@@ -117,8 +117,6 @@ def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Ob
 
 async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Object:
     metadata = meta.metadata(obj)
-    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
-        raise status.bad_request("resourceVersion should not be set on objects to be created")
     for name in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "uid", "creationTimestamp", "generation"):
         metadata.pop(name, None)
     call.resource.strategy.default(obj)  # again, for the status that was taken away: webhooks see its defaults
@@ -174,6 +172,9 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     for text in strategy.warnings(obj):
         call.warn(text)
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
+    # Upstream finds this in its storage layer, so validation and admission refuse first.
+    if metadata.pop("resourceVersion", "") not in ("", "0"):  # kubeadm sends the zero
+        raise status.bad_request("resourceVersion should not be set on objects to be created")
     return obj
 
 
@@ -222,6 +223,7 @@ def prepare_update(
 
 async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
     check_update(call, obj, old)
+    admitted_request.drop_zero_values(call, obj, old)
     call.resource.strategy.default(obj)
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
     is_admitted = subresource == "scale"  # as a Scale

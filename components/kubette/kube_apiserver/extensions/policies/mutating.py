@@ -74,7 +74,7 @@ class Mutator:
             raise patches.MutationError(result.error)
         changed = _PATCHERS[patch_type](inputs.object, result.value, self._schema(invocation.version))
         if changed is not inputs.object:
-            attrs.object = await attrs.request.taken(changed, invocation.version)
+            attrs.object = await attrs.request.taken(changed, invocation.version, attrs.object)
 
     def _schema(self, version: Version) -> Schema:
         """The body of a subresource may be of another kind than its resource."""

@@ -166,7 +166,7 @@ class MutatingAdmissionWebhook(_Webhooks):
         before, who = attrs.object, {"configuration": owner, "webhook": invocation.hook["name"]}
         try:
             if operations := await self._call(attrs, invocation, f"failed-open.mutation.{key}"):
-                attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version)
+                attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version, before)
                 if attrs.records_bodies:
                     attrs.annotate(f"patch.{key}", orjson.dumps({**who, "patch": operations, "patchType": review.JSON_PATCH}).decode())
         finally:
