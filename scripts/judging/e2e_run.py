@@ -1,0 +1,157 @@
+"""Start a cluster, and run Kubernetes' end-to-end suite against it."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from harness import isolation
+from harness.cluster import Cluster
+from judging import e2e_results
+from judging.e2e_results import Result, SuiteError
+
+EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
+_CONFORMANCE = r"\[Conformance\]"
+_NOT_DEFAULT = r"\[(Serial|Disruptive|Slow|Flaky)\]|\[(Feature|Driver):"
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Regular expressions on the names of tests."""
+
+    focus: str
+    skips: tuple[str, ...]
+
+
+def select(focus: str | None, skip: str | None, others: bool) -> Selection:
+    skips = (skip,) if skip else ()
+    if others:
+        return Selection(focus or ".", (*skips, _CONFORMANCE, _NOT_DEFAULT))
+    return Selection(focus or _CONFORMANCE, skips)
+
+
+@dataclass(frozen=True)
+class Suite:
+    """The programs of one Kubernetes release. Without Ginkgo's program the tests run one at a time."""
+
+    program: Path
+    release: str
+    kubectl: str
+    ginkgo: str | None
+
+    @classmethod
+    def find(cls, program: Path) -> "Suite":
+        program = program.resolve()
+        try:
+            done = subprocess.run([program, "--version"], capture_output=True, text=True, errors="replace", check=False)
+        except OSError as error:
+            raise SuiteError(f"cannot run {program}: {error.strerror}") from None
+        release = re.search(r"^v1\.\d+\.\d+", done.stdout, re.MULTILINE)
+        if release is None:
+            raise SuiteError(f"cannot use {program} as e2e.test: its --version prints no Kubernetes release")
+        search_path = f"{program.parent}:{os.environ.get('PATH', '')}"
+        kubectl = shutil.which("kubectl", path=search_path)
+        if kubectl is None:
+            raise SuiteError(f"cannot find kubectl in {program.parent} or on the PATH")
+        return cls(program, release[0], kubectl, shutil.which("ginkgo", path=search_path))
+
+
+def image_archives(directory: Path) -> list[Path]:
+    if not directory.is_dir():
+        raise SuiteError(f"cannot load images from {directory}: it is not a directory")
+    archives = sorted(path for path in directory.iterdir() if not path.name.startswith("."))
+    if not archives:
+        raise SuiteError(f"cannot load images from {directory}: it is empty")
+    return archives
+
+
+def run(suite: Suite, selection: Selection, images: Sequence[Path], procs: int, up_flags: Sequence[str], output: Path) -> list[Result]:
+    """Run the selected tests on a new cluster, and remove the cluster afterwards."""
+    output.mkdir(parents=True, exist_ok=True)
+    if suite.ginkgo is None:
+        _say(f"There is no ginkgo in {suite.program.parent} or on the PATH, so the tests run one at a time.")
+    # Some tests dial public addresses. For root, a network namespace keeps that traffic on this computer.
+    isolation.own_network()
+    with _cluster(suite, up_flags, output) as cluster:
+        for archive in images:
+            _say(_kubette(cluster, "load", str(archive)))
+        results = _run_phase(suite, cluster, selection, "parallel", procs, output)
+        if not any(result.state == "interrupted" for result in results):
+            results += _run_phase(suite, cluster, selection, "serial", 1, output)
+    if not results:
+        raise SuiteError(f"no test matches {selection.focus}")
+    return results
+
+
+@contextlib.contextmanager
+def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cluster]:
+    with tempfile.TemporaryDirectory(prefix="kubette-") as directory:
+        cluster = Cluster("conformance", Path(directory), kubectl_program=suite.kubectl)
+        _say(f"Starting an offline cluster of Kubernetes {suite.release} ...")
+        try:
+            _kubette(cluster, "up", "--offline", f"--api-port={cluster.api_port}", f"--kubernetes-version={suite.release}", *up_flags)
+            yield cluster
+        finally:
+            cluster.run("down")
+            _keep_logs(cluster, output / "machines")
+            cluster.remove()
+
+
+def _kubette(cluster: Cluster, verb: str, *args: str) -> str:
+    done = subprocess.run(cluster.command(verb, *args), env=cluster.environment, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise SuiteError(f"kubette {verb} failed:\n{done.stderr.strip()}")
+    return done.stdout.strip()
+
+
+def _keep_logs(cluster: Cluster, target: Path) -> None:
+    for machine in cluster.home.glob(f"{cluster.name}/machines/*"):
+        # The logs are a convenience. A file that an ordinary user may not read must not hide the results.
+        with contextlib.suppress(OSError):
+            shutil.copytree(machine / "var/log", target / machine.name, symlinks=True, dirs_exist_ok=True)
+
+
+def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str, procs: int, output: Path) -> list[Result]:
+    report = output / f"{phase}.json"
+    log = output / f"{phase}.log"
+    report.unlink(missing_ok=True)
+    ginkgo_flags = [
+        f"focus={selection.focus}",
+        *(f"skip={skip}" for skip in selection.skips),
+        f"label-filter={'Serial' if phase == 'serial' else '!Serial'}",
+        f"json-report={report}",
+        "timeout=24h",
+        "no-color",
+    ]
+    suite_flags = [f"--kubeconfig={cluster.kubeconfig}", f"--kubectl-path={suite.kubectl}", "--provider=skeleton"]
+    _say(f"Running the {phase} tests. Their output goes to {log}.")
+    with log.open("w") as sink:
+        command = _command(suite, procs, ginkgo_flags, suite_flags)
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=cluster.environment)
+    try:
+        process.wait()
+    except KeyboardInterrupt:
+        # The terminal has interrupted the suite too. It cleans up and still writes its report.
+        process.wait()
+    try:
+        return e2e_results.read_report(json.loads(report.read_text()))
+    except (FileNotFoundError, ValueError):
+        raise SuiteError(f"the suite ended with code {process.returncode} and left no report; see {log}") from None
+
+
+def _command(suite: Suite, procs: int, ginkgo_flags: Sequence[str], suite_flags: Sequence[str]) -> list[str]:
+    if suite.ginkgo is None or procs == 1:
+        return [str(suite.program), *(f"--ginkgo.{flag}" for flag in ginkgo_flags), *suite_flags]
+    flags = [f"--{flag}" for flag in ginkgo_flags]
+    return [suite.ginkgo, f"--procs={procs}", *flags, str(suite.program), "--", *suite_flags]
+
+
+def _say(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
