@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -12,12 +13,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import psutil
+
 from harness import isolation
 from harness.cluster import Cluster
 from judging import e2e_results
 from judging.e2e_results import Result, SuiteError
 
 EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
+STALL_TIMEOUT_S = 15 * 60
 _CONFORMANCE = r"\[Conformance\]"
 _NOT_DEFAULT = r"\[(Serial|Disruptive|Slow|Flaky)\]|\[(Feature|Driver):"
 
@@ -136,7 +140,7 @@ def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str,
         command = _command(suite, procs, ginkgo_flags, suite_flags)
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, cwd=output, env=cluster.environment)
     try:
-        process.wait()
+        _wait(process, log)
     except KeyboardInterrupt:
         # The terminal has interrupted the suite too. It cleans up and still writes its report.
         process.wait()
@@ -144,6 +148,20 @@ def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str,
         return e2e_results.read_report(json.loads(report.read_text()))
     except (FileNotFoundError, ValueError):
         raise SuiteError(f"the suite ended with code {process.returncode} and left no report; see {log}") from None
+
+
+def _wait(process: subprocess.Popen[bytes], log: Path) -> None:
+    """Some tests have no timeout of their own. An interrupted suite names the test that hangs, and keeps the other results."""
+    while True:
+        size = log.stat().st_size
+        try:
+            process.wait(STALL_TIMEOUT_S)
+            return
+        except subprocess.TimeoutExpired:
+            if log.stat().st_size == size:
+                _say(f"No test has ended for {STALL_TIMEOUT_S // 60} minutes, so the suite is interrupted.")
+                for one in [psutil.Process(process.pid), *psutil.Process(process.pid).children()]:
+                    one.send_signal(signal.SIGINT)
 
 
 def _command(suite: Suite, procs: int, ginkgo_flags: Sequence[str], suite_flags: Sequence[str]) -> list[str]:
