@@ -118,6 +118,19 @@ class Node:
         status: api_pb2.ContainerStatus = self.cri("ContainerStatus", request).status
         return status
 
+    def add_static(self, body: dict[str, Any]) -> Path:
+        """Write the pod's manifest, and return its path."""
+        spec = {name: value for name, value in body["spec"].items() if name not in ("nodeName", "automountServiceAccountToken")}
+        manifest = self.manifests / f"{body['metadata']['name']}.yaml"
+        manifest.write_text(json.dumps({**body, "spec": spec}))
+        return manifest
+
+    def own_status(self, name: str) -> dict[str, Any]:
+        """A pod's status as the kubelet itself shows it."""
+        pods = {one["metadata"]["name"]: one for one in json.loads(self.ask("/pods")[1])["items"]}
+        status: dict[str, Any] = pods[name]["status"]
+        return status
+
     def stop_sandbox(self, name: str) -> None:
         sandboxes = self.cri("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items
         (ready,) = [one for one in sandboxes if one.metadata.name == name and one.state == api_pb2.SANDBOX_READY]
@@ -488,6 +501,15 @@ def test_volumes_reach_the_runtime_and_outlive_their_config_map(node: Node) -> N
     node.wait_gone("mounting")
 
 
+def test_a_sub_path_of_an_image_volume_is_left_to_the_runtime(node: Node) -> None:
+    mount = {"name": "model", "mountPath": "/model", "subPathExpr": "$(PART)/weights"}
+    container = {"volumeMounts": [mount], "env": [{"name": "PART", "value": "small"}]}
+    manifest = node.add_static(pod("part", "exec sleep 1000", container=container, volumes=[{"name": "model", "image": {"reference": "model:1"}}]))
+    started = eventually(lambda: node.in_runtime(node.own_status("part-n1")["containerStatuses"][0]))
+    manifest.unlink()
+    assert started.mounts[0].image_sub_path == "small/weights"
+
+
 # Resources
 
 
@@ -539,17 +561,9 @@ def test_all_containers_restart_by_a_rule_and_show_why(node: Node, tmp_path: Pat
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
     command = f"test -e {tmp_path}/once && exec sleep 1000; touch {tmp_path}/once; exit 42"
     containers = [shell("source", command, restartPolicy="Never", restartPolicyRules=rules), shell("other", "exec sleep 1000")]
-    body = pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never")
-    del body["spec"]["nodeName"], body["spec"]["automountServiceAccountToken"]
-    manifest = node.manifests / "anew.yaml"
-    manifest.write_text(json.dumps(body))
-
-    def restarted() -> Any:
-        status = {one["metadata"]["name"]: one for one in json.loads(node.ask("/pods")[1])["items"]}["anew-n1"]["status"]
-        assert all(entry["ready"] and entry["restartCount"] for entry in status["containerStatuses"])
-        return status
-
-    status = eventually(restarted)
+    manifest = node.add_static(pod("anew", "", containers=containers, initContainers=[shell("init", "true")], restartPolicy="Never"))
+    eventually(lambda: all(entry["ready"] and entry["restartCount"] for entry in node.own_status("anew-n1")["containerStatuses"]))
+    status = node.own_status("anew-n1")
     manifest.unlink()
     entries = [*status["initContainerStatuses"], *status["containerStatuses"]]
     assert [(entry["name"], entry["restartCount"]) for entry in entries] == [("init", 1), ("other", 1), ("source", 1)]
@@ -572,7 +586,9 @@ def test_metrics_have_upstreams_names_and_labels(node: Node) -> None:
     node.create(pod("measured", "exec sleep 1000", container={"resources": {"limits": {"memory": "64Mi"}}}, annotations={"fake/disk-bytes": "5000"}))
     wait_ready(node, "measured")
     where = 'namespace="default",pod="measured"}'
+    assert node.ask("/healthz?verbose")[1] == "[+]ping ok\n[+]log ok\n[+]syncloop ok\nhealthz check passed\n"
     expected = {
+        "/metrics/slis": [r'kubernetes_healthcheck{name="syncloop",type="healthz"} 1'],
         "/metrics": [
             r'kubelet_running_containers{container_state="running"} [1-9]',
             r'kubelet_started_containers_total{container_type="container"} ',

@@ -20,6 +20,7 @@ from kubette.apimachinery import timestamps
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, logs, tls
 from kubette.component_base.metrics import Registry
+from kubette.component_base.slis import Slis
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config, effective
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -366,9 +367,11 @@ async def start(
 ) -> None:
     """Serve both ports until the stack is closed."""
     gauges.register(metrics, agent, pods, config.node_name, pleg)
+    slis = Slis(SYSTEM_CLOCK.wall())
+    checks = {"log": _log_is_written, "syncloop": _syncloop(pleg)}
     if config.healthz_port:
         local = web.Application()
-        health.install(local, "/healthz", {"syncloop": _syncloop(pleg)})
+        health.install(local, "/healthz", checks, slis)
         await stack.enter_async_context(http_server.serving(local, config.healthz_address, config.healthz_port))
     if not config.enable_server:
         return
@@ -385,13 +388,15 @@ async def start(
             return web.Response(status=500, text=f"{error}\n")
 
     app = web.Application(middlewares=[authorized])
-    health.install(app, "/healthz", {"syncloop": _syncloop(pleg)})
+    health.install(app, "/healthz", checks, slis)
+    health.install_slis(app, slis)
     statistics = Statistics(cri, node.machine, config.node_name, config.root_dir, SYSTEM_CLOCK, config.pod_logs_dir)
     handlers = KubeletServer(config, cri, agent, pods, node, metrics, statistics)
     handlers.install(app)
     if config.read_only_port:
         open_to_all = web.Application()
-        health.install(open_to_all, "/healthz", {"syncloop": _syncloop(pleg)})
+        health.install(open_to_all, "/healthz", checks, slis)
+        health.install_slis(open_to_all, slis)
         handlers.install(open_to_all, read_only=True)
         await stack.enter_async_context(http_server.serving(open_to_all, config.address, config.read_only_port))
     cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
@@ -413,6 +418,11 @@ async def start(
 
 def _certificate_ttl(path: str) -> float:
     return certificates.seconds_left(path, SYSTEM_CLOCK.wall())
+
+
+async def _log_is_written() -> str | None:
+    """The log is written from the event loop, so a process whose log is blocked never gets as far as this check."""
+    return None
 
 
 def _syncloop(pleg: Pleg) -> health.Check:
