@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.apimachinery import quantity
+from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.quantity import Quantity
 
 Object = dict[str, Any]
@@ -35,15 +35,61 @@ def total(spec: Object, field: str, *, with_overhead: bool = True) -> Amounts:
         add(moment, _of(container, field))
         if container.get("restartPolicy") == "Always":
             sidecars = moment
-        peak |= {name: amount for name, amount in moment.items() if name not in peak or peak[name] < amount}
+        _raise_to(peak, moment)
     add(found, sidecars)
-    found |= {name: amount for name, amount in peak.items() if name not in found or found[name] < amount}
+    _raise_to(found, peak)
     found |= _of(spec, field)
     if with_overhead:
         overhead = amounts(spec.get("overhead"))
         # A limit is only raised where there is one: what has none is not limited by its overhead.
-        add(found, overhead if field == "requests" else {name: amount for name, amount in overhead.items() if name in found})
+        add(found, overhead if field == "requests" else {name: amount for name, amount in overhead.items() if found.get(name)})
     return found
+
+
+def held(pod: Object, field: str) -> Amounts:
+    """Like `total`, for a pod that may be in the middle of a resize. A container holds the larger of what it has and what it asks for."""
+    statuses = {one["name"]: one for one in _container_statuses(pod) if one.get("resources") is not None}
+    if not statuses:
+        return total(pod["spec"], field)
+    # The node will never grant an infeasible request, so it takes no room.
+    is_infeasible = (meta.condition(pod, "PodResizePending") or {}).get("reason") == "Infeasible"
+
+    def as_held(container: Object) -> Object:
+        current = statuses.get(container["name"])
+        if current is None:
+            return container
+        found = {} if is_infeasible else _of(container, field)
+        _raise_to(found, _of(current, field))
+        if field == "requests":
+            _raise_to(found, amounts(current.get("allocatedResources")))
+        return {**container, "resources": {field: {name: str(amount) for name, amount in found.items()}}}
+
+    spec = dict(pod["spec"])
+    spec["containers"] = [as_held(one) for one in spec.get("containers") or ()]
+    spec["initContainers"] = [as_held(one) if one.get("restartPolicy") == "Always" else one for one in spec.get("initContainers") or ()]
+    return total(spec, field)
+
+
+def reported(pod: Object) -> list[object]:
+    """Return the parts of a pod's status that `held` reads. Comparing them is cheaper than adding them up."""
+    found: list[object] = []
+    for one in _container_statuses(pod):
+        if one.get("resources") or one.get("allocatedResources"):
+            found += [one["name"], one.get("resources"), one.get("allocatedResources")]
+    if pending := meta.condition(pod, "PodResizePending"):
+        found.append(pending.get("reason"))
+    return found
+
+
+def _container_statuses(pod: Object) -> list[Object]:
+    status = pod.get("status") or {}
+    return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
+
+
+def _raise_to(found: Amounts, floor: Amounts) -> None:
+    for name, amount in floor.items():
+        if name not in found or found[name] < amount:
+            found[name] = amount
 
 
 def _of(owner: Object, field: str) -> Amounts:

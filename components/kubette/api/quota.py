@@ -6,9 +6,9 @@ The API server asks before an object is stored, the quota controller afterwards:
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from kubette.api import pod_resources
+from kubette.api import pod_resources, volumes
 from kubette.api.pod_resources import Amounts
-from kubette.apimachinery import quantity
+from kubette.apimachinery import meta, quantity, timestamps
 
 Object = dict[str, Any]
 
@@ -24,49 +24,62 @@ _MUST_BE_SAID = {
 _ONE = quantity.of(1)
 
 
-def usage(group_resource: str, obj: Object) -> Amounts:
-    """What one object counts, by the names that a quota's `hard` has."""
+def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts:
+    """What one object counts, by the names that a quota's `hard` has. With `now`, a pod that is stuck terminating holds no resources."""
     found: Amounts = {f"count/{group_resource}": _ONE}
     if group_resource in _BARE:
         found[group_resource] = _ONE
     spec = obj.get("spec") or {}
     if group_resource == "pods":
-        if (obj.get("status") or {}).get("phase") not in ("Succeeded", "Failed"):
-            found |= _pod(spec)
+        if _holds_resources(obj, now):
+            found |= _pod(obj)
     elif group_resource == "services":
         found |= _service(spec)
     elif group_resource == "persistentvolumeclaims":
-        found |= _claim(spec, obj.get("status") or {})
+        found |= _claim(obj)
     return found
 
 
-def _pod(spec: Object) -> Amounts:
+def _holds_resources(pod: Object, now: float | None) -> bool:
+    if (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
+        return False
+    grace_period_s = meta.metadata(pod).get("deletionGracePeriodSeconds")
+    if now is None or grace_period_s is None or not meta.is_being_deleted(pod):
+        return True
+    # The pods of a lost node never end. They must not keep their replacements out.
+    return bool(now <= timestamps.parse_time(meta.deletion_timestamp(pod)) + grace_period_s)
+
+
+def _pod(pod: Object) -> Amounts:
     found: Amounts = {"pods": _ONE}
-    for name, amount in pod_resources.total(spec, "requests").items():
+    for name, amount in pod_resources.held(pod, "requests").items():
         found[f"requests.{name}"] = amount
         if name in _COMPUTE or name.startswith("hugepages-"):
             found[name] = amount
-    limits = pod_resources.total(spec, "limits")
+    limits = pod_resources.held(pod, "limits")
     return found | {f"limits.{name}": amount for name, amount in limits.items() if name in _COMPUTE}
 
 
 def _service(spec: Object) -> Amounts:
     """Always with all three, so that a change of type is a difference."""
     kind = spec.get("type")
-    has_node_ports = kind == "NodePort" or (kind == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is not False)
+    ports = (spec.get("ports") or []) if kind in ("NodePort", "LoadBalancer") else []
+    if kind == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is False:
+        ports = [port for port in ports if port.get("nodePort")]
     return {
         "services.loadbalancers": quantity.of(int(kind == "LoadBalancer")),
-        "services.nodeports": quantity.of(len(spec.get("ports") or ()) if has_node_ports else 0),
+        "services.nodeports": quantity.of(len(ports)),
     }
 
 
-def _claim(spec: Object, status: Object) -> Amounts:
-    """What was asked for, or, while a volume grows, what was allocated for it."""
-    requested = pod_resources.amounts((spec.get("resources") or {}).get("requests")).get("storage", quantity.zero())
+def _claim(claim: Object) -> Amounts:
+    """What was asked for, or, while a volume grows, what was allocated for it. Fractions of a byte are rounded up."""
+    status = claim.get("status") or {}
     allocated = pod_resources.amounts(status.get("allocatedResources")).get("storage", quantity.zero())
-    amount = max(requested, allocated)
+    largest = max(volumes.requested(claim), allocated)
+    amount = quantity.of(largest.value, largest.format)
     found: Amounts = {"requests.storage": amount}
-    storage_class = spec.get("storageClassName")
+    storage_class = volumes.class_of(claim)
     if storage_class:
         prefix = f"{storage_class}.storageclass.storage.k8s.io/"
         found |= {f"{prefix}requests.storage": amount, f"{prefix}persistentvolumeclaims": _ONE}
@@ -75,8 +88,9 @@ def _claim(spec: Object, status: Object) -> Amounts:
 
 def unsaid(names: Collection[str], spec: Object) -> str:
     """The compute resources of these names that containers leave open: `cpu for: a,b; limits.memory for: a`."""
-    if (spec.get("resources") or {}).keys() & {"requests", "limits"}:
-        names = [name for name in names if name in _MUST_BE_SAID and not _says(spec, name)]
+    pod_level = spec.get("resources") or {}
+    if pod_level.get("requests") or pod_level.get("limits"):
+        return ""
     found = []
     for name in sorted(_MUST_BE_SAID.keys() & set(names)):
         silent = [one["name"] for field in ("containers", "initContainers") for one in spec.get(field) or () if not _says(one, name)]
@@ -109,7 +123,7 @@ def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> 
     """Whether an object is in a scope. Only pods, and claims of a VolumeAttributesClass, are in any."""
     name, spec = expression["scopeName"], obj.get("spec") or {}
     if group_resource == "persistentvolumeclaims" and name == "VolumeAttributesClass":
-        return _selects(expression, spec.get("volumeAttributesClassName") or "")
+        return any(_selects(expression, one) for one in attributes_classes(obj) or {""})
     if group_resource != "pods":
         return False
     match name:
@@ -124,10 +138,23 @@ def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> 
     return False
 
 
-def _is_best_effort(spec: Object) -> bool:
-    return not any(
-        amount for field in ("requests", "limits") for name, amount in pod_resources.total(spec, field).items() if name in ("cpu", "memory")
+def attributes_classes(claim: Object) -> set[str]:
+    """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is changing to."""
+    status = claim.get("status") or {}
+    names = (
+        (claim.get("spec") or {}).get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
     )
+    return {name for name in names if name}
+
+
+def _is_best_effort(spec: Object) -> bool:
+    for field in ("requests", "limits"):
+        found = pod_resources.total(spec, field, with_overhead=False)
+        if found.get("cpu") or found.get("memory"):
+            return False
+    return True
 
 
 def _affinity_terms(spec: Object) -> list[Object]:

@@ -44,15 +44,27 @@ def is_for(volume: Object, claim: Object) -> bool:
 
 def shortcoming(volume: Object, claim: Object) -> str:
     """Why the volume cannot be what the claim asks for; empty when it can."""
-    if _storage(claim["spec"].get("resources", {}).get("requests")) > _storage(volume["spec"].get("capacity")):
+    if meta.is_being_deleted(volume):
+        return f'the volume is marked for deletion "{meta.name(volume)}"'
+    if requested(claim) > _storage(volume["spec"].get("capacity")):
         return "requested PV is too small"
     if class_of(volume) != class_of(claim):
         return "storageClassName does not match"
-    if _mode(volume) != _mode(claim):
+    if _attributes_class(volume) != _attributes_class(claim):
+        return "volumeAttributesClassName does not match"
+    if not has_mode_of(volume, claim):
         return "incompatible volumeMode"
-    if not set(claim["spec"].get("accessModes") or ()) <= set(volume["spec"].get("accessModes") or ()):
+    if not has_access_modes_of(volume, claim):
         return "incompatible accessMode"
     return ""
+
+
+def has_mode_of(volume: Object, claim: Object) -> bool:
+    return _mode(volume) == _mode(claim)
+
+
+def has_access_modes_of(volume: Object, claim: Object) -> bool:
+    return set(claim["spec"].get("accessModes") or ()) <= set(volume["spec"].get("accessModes") or ())
 
 
 def best_match(
@@ -68,7 +80,9 @@ def best_match(
         reserved = is_for(volume, claim)
         if volume["spec"].get("claimRef") and not reserved:
             continue
-        if _mode(volume) != _mode(claim) or _storage(claim["spec"].get("resources", {}).get("requests")) > _storage(volume["spec"].get("capacity")):
+        if not has_mode_of(volume, claim) or requested(claim) > _storage(volume["spec"].get("capacity")):
+            continue
+        if _attributes_class(volume) != _attributes_class(claim):
             continue
         if reserved:
             return volume if on_node is None or on_node(volume) else None
@@ -124,6 +138,10 @@ def ephemeral_claim(pod: Object, volume: Object) -> str:
 def not_made_for(pod: Object, claim: Object) -> str:
     """Why a claim with the name of the pod's ephemeral volume is not that one; empty when it is. A claim of somebody's own is never taken."""
     return "" if meta.is_controlled_by(claim, pod) else f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
+
+
+def _attributes_class(obj: Object) -> str:
+    return obj["spec"].get("volumeAttributesClassName") or ""
 
 
 def _mode(obj: Object) -> str:

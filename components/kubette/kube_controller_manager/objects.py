@@ -50,6 +50,15 @@ def find_condition(conditions: list[Object], type: str) -> Object | None:
     return next((c for c in conditions if c["type"] == type), None)
 
 
+def is_same_status(one: Any, other: Any) -> bool:
+    """Compare two statuses. The API server adds and drops fields that are null, empty or zero, so such a field equals an absent one."""
+    if isinstance(one, dict) and isinstance(other, dict):
+        return all(is_same_status(one.get(key), other.get(key)) for key in one.keys() | other.keys())
+    if isinstance(one, list) and isinstance(other, list):
+        return len(one) == len(other) and all(map(is_same_status, one, other))
+    return bool(one == other) or not (one or other)
+
+
 def without_zeros(new_status: Object, *keys: str) -> Object:
     """Without those of `keys` that are zero: upstream's types leave them out (omitempty)."""
     return {k: v for k, v in new_status.items() if v or k not in keys}

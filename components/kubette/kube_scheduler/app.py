@@ -22,16 +22,16 @@ async def serve(options: Any) -> None:
     settings = config.load(options)
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
-        await schedule(client, settings, Metrics(registry))
+        await schedule(client, settings, Metrics(registry), features)
 
     await elected.serve(options, "kube-scheduler", work)
 
 
-async def schedule(client: Client, settings: config.Config, instruments: Metrics) -> None:
+async def schedule(client: Client, settings: config.Config, instruments: Metrics, features: FeatureGates | None = None) -> None:
     async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
-        scheduler = Scheduler(client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments)
+        scheduler = Scheduler(client, factory, settings, Decider(factory, asked), recorders, SYSTEM_CLOCK, instruments, features)
         for name, recorder in recorders.items():
             for _ in range(WRITES_MAX):  # an event for each binding: fewer senders would fall behind, and drop some
                 scope.start(recorder.run(), f"events of {name}")

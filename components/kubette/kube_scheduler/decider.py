@@ -134,7 +134,9 @@ class Decider:
         promised, args = self.nominations.node_of(meta.key(pod)), policy.arguments.get("DefaultPreemption")
         with self.nominations.seen_by(pod, self.cache.node):
             verdict = preemption.preempt(profile, pod, snapshot, failure, self._budgets.list(), promised, args)
-        failure.post_filter, candidates = verdict.message, verdict.candidates
+        failure.post_filter = verdict.message
+        failure.ends_nomination = verdict.is_hopeless
+        candidates = verdict.candidates
         for extender in self.extenders_of(pod, "preemptVerb"):
             if candidates:
                 candidates = await _answer(extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates)

@@ -93,6 +93,7 @@ class FitError(Exception):
     rejections: dict[str, Rejection]
     pre_filter: str = ""
     post_filter: str = ""
+    ends_nomination: bool = False  # preemption was tried, and it can make no room for the pod
 
     def __str__(self) -> str:
         """`0/4 nodes are available: 4 Insufficient cpu.`"""

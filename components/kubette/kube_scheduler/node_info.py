@@ -24,7 +24,7 @@ def _amounts(parsed: Mapping[str, Quantity]) -> Amounts:
 
 
 def requests(pod: Object) -> Amounts:
-    return _amounts(pod_resources.total(pod["spec"], "requests"))
+    return _amounts(pod_resources.held(pod, "requests"))
 
 
 def ranked_requests(pod: Object) -> Amounts:
@@ -35,7 +35,7 @@ def ranked_requests(pod: Object) -> Amounts:
             {**one, "resources": {"requests": _RANKED_AT_LEAST | ((one.get("resources") or {}).get("requests") or {})}}
             for one in spec.get(group) or ()
         ]
-    return requests({"spec": spec})
+    return requests({**pod, "spec": spec})
 
 
 def priority(pod: Object) -> int:
@@ -138,4 +138,4 @@ def tally(counts: dict[Any, int], key: Any, change: int) -> None:
 
 
 def _counted_part(pod: Object) -> tuple[Any, ...]:
-    return pod["spec"], meta.labels(pod), meta.is_being_deleted(pod)
+    return pod["spec"], meta.labels(pod), meta.is_being_deleted(pod), pod_resources.reported(pod)

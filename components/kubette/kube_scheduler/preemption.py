@@ -1,9 +1,10 @@
 """Pure: DefaultPreemption: which pods must go so that a more important one fits (upstream: framework/plugins/defaultpreemption)."""
 
+import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from kubette.apimachinery import selectors
+from kubette.apimachinery import meta, selectors, timestamps
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, Object, priority
 from kubette.kube_scheduler.plugins.dynamic_resources import NOTHING_TO_DEALLOCATE, DynamicResources
@@ -27,6 +28,7 @@ class Verdict:
 
     candidates: Sequence[Candidate]
     message: str
+    is_hopeless: bool = False  # every node was tried in vain
 
 
 def preempt(
@@ -43,7 +45,7 @@ def preempt(
     enough = max(hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100))
     verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
     if verdict.message and any(isinstance(plugin, DynamicResources) for plugin in profile.filters):
-        return Verdict((), f"{NOTHING_TO_DEALLOCATE}, {verdict.message}")
+        return replace(verdict, message=f"{NOTHING_TO_DEALLOCATE}, {verdict.message}")
     return verdict
 
 
@@ -53,7 +55,7 @@ def _verdict(profile: Profile, pod: Object, snapshot: Snapshot, failure: FitErro
         return Verdict((), "preemption: not eligible due to preemptionPolicy=Never.")
     if promised and (promised not in failure.rejections or failure.rejections[promised].resolvable):
         there = next((node for node in snapshot.nodes if node.name == promised), None)
-        if there is not None and any(p["metadata"].get("deletionTimestamp") and priority(p) < priority(pod) for p in there.pods.values()):
+        if there is not None and any(_is_being_preempted(p) and priority(p) < priority(pod) for p in there.pods.values()):
             return Verdict((), "preemption: not eligible due to a terminating pod on the nominated node.")
     refusals: dict[str, Rejection] = {}
     candidates = []
@@ -69,7 +71,7 @@ def _verdict(profile: Profile, pod: Object, snapshot: Snapshot, failure: FitErro
                 break
     if candidates:
         return Verdict(sorted(candidates, key=cost), "")
-    return Verdict((), f"preemption: 0/{count} nodes are available: {explain(refusals)}." if refusals else "")
+    return Verdict((), f"preemption: 0/{count} nodes are available: {explain(refusals)}." if refusals else "", is_hopeless=True)
 
 
 def _victims_on(profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[Object]) -> Candidate | Rejection:
@@ -84,7 +86,7 @@ def _victims_on(profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapsho
         if still := profile.rejection(pod, node, snapshot):
             return still
         for protected, group in zip((True, False), _split_by_budget(lower, budgets), strict=True):
-            for each in sorted(group, key=lambda p: (-priority(p), (p.get("status") or {}).get("startTime") or "", p["metadata"]["name"])):
+            for each in sorted(group, key=_importance):
                 node.add_pod(each)
                 if profile.rejection(pod, node, snapshot):
                     node.remove_pod(each)
@@ -101,21 +103,45 @@ def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple
     left = {id(b): int((b.get("status") or {}).get("disruptionsAllowed") or 0) for b in budgets}
     broken: list[Object] = []
     fine: list[Object] = []
-    for pod in sorted(pods, key=lambda p: -priority(p)):
-        metadata = pod["metadata"]
-        covering = [
-            b
-            for b in budgets
-            if b["metadata"].get("namespace") == metadata.get("namespace")
-            and (b.get("spec") or {}).get("selector")
-            and selectors.from_label_selector(b["spec"]["selector"]).matches(metadata.get("labels") or {})
-        ]
+    for pod in sorted(pods, key=_importance):
+        covering = [budget for budget in budgets if _spends(pod, budget)]
         for budget in covering:
             left[id(budget)] -= 1
         (broken if any(left[id(b)] < 0 for b in covering) else fine).append(pod)
     return broken, fine
 
 
-def cost(candidate: Candidate) -> tuple[int, int, int, int, str]:
-    priorities = [priority(p) for p in candidate.victims]
-    return candidate.violations, max(priorities, default=-(2**31)), sum(priorities), len(priorities), candidate.node
+def _spends(pod: Object, budget: Object) -> bool:
+    """Whether evicting the pod takes from the budget. A pod that the budget lists as disrupted has been taken from it already."""
+    selector = (budget.get("spec") or {}).get("selector")
+    if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
+        return False
+    if meta.name(pod) in ((budget.get("status") or {}).get("disruptedPods") or {}):
+        return False
+    return selectors.from_label_selector(selector).matches(meta.labels(pod))
+
+
+def _is_being_preempted(pod: Object) -> bool:
+    condition = meta.condition(pod, "DisruptionTarget") or {}
+    return meta.is_being_deleted(pod) and condition.get("status") == "True" and condition.get("reason") == "PreemptionByScheduler"
+
+
+def _started_at(pod: Object) -> float:
+    """A pod that has not started is the youngest."""
+    start_time = (pod.get("status") or {}).get("startTime")
+    return timestamps.parse_time(start_time) if start_time else math.inf
+
+
+def _importance(pod: Object) -> tuple[int, float, str]:
+    """The sort key that puts the highest priority first, and among equals the pod that has run longest."""
+    return -priority(pod), _started_at(pod), meta.name(pod)
+
+
+def cost(candidate: Candidate) -> tuple[int, int, int, int, float, str]:
+    """The sort key of candidates. Among otherwise equal nodes, the one whose most important victim started last loses the least work."""
+    priorities = [priority(victim) for victim in candidate.victims]
+    highest = max(priorities, default=-(2**31))
+    # Shifted above zero, so that one more victim always costs more.
+    total = sum(one + 2**31 for one in priorities)
+    started = min((_started_at(victim) for victim in candidate.victims if priority(victim) == highest), default=math.inf)
+    return candidate.violations, highest, total, len(priorities), -started, candidate.node

@@ -9,14 +9,16 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
-from kubette.apimachinery import meta, timestamps
+from kubette.api import pod_conditions, pod_resources
+from kubette.apimachinery import meta
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.events import NORMAL, WARNING, NewRecorder
 from kubette.client.informer import Handler, InformerFactory
 from kubette.client.rest import FAILURES, Client, PatchType
-from kubette.component_base import logs
+from kubette.component_base import logs, version
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.config import Config
 from kubette.kube_scheduler.decider import STORAGE, Decider
@@ -50,7 +52,10 @@ class Scheduler:
         recorders: dict[str, NewRecorder],
         clock: Clock,
         metrics: Metrics,
+        features: FeatureGates | None = None,
     ) -> None:
+        features = features or FeatureGates(version.git_version())
+        self._tracks_generation = features["PodObservedGenerationTracking"]
         self._client, self._policies, self._decider, self._recorders = client, config.policies, decider, recorders
         self._clock, self._metrics = clock, metrics
         self._cache, self._nominations = decider.cache, decider.nominations
@@ -79,7 +84,7 @@ class Scheduler:
             self._queue.done(key)
             if old is None or not old["spec"].get("nodeName"):
                 self._queue.pod_arrived(now)
-            elif is_terminal(pod) or (meta.labels(old), old["spec"]) != (meta.labels(pod), pod["spec"]):
+            elif is_terminal(pod) or _occupying(old) != _occupying(pod):
                 self._queue.move_all(now)
             else:
                 return
@@ -134,7 +139,8 @@ class Scheduler:
             except FitError as failure:
                 candidate = await self._decider.make_room(policy, pod, failure)
                 if self._queue.holds(waiting):
-                    self._nominate(pod, candidate)
+                    for loser in self._nominate(pod, candidate, failure):
+                        scope.start(self._patch_status(loser, {"nominatedNodeName": None}), "withdraw nomination")
                     scope.start(self._unschedulable(waiting, str(failure), candidate), "unschedulable pod")
                 return
         except SchedulingError as error:
@@ -188,12 +194,17 @@ class Scheduler:
 
     # When nothing fits
 
-    def _nominate(self, pod: Object, candidate: preemption.Candidate | None) -> None:
-        """Before the first victim is gone: its replacement is decided in the same moment."""
+    def _nominate(self, pod: Object, candidate: preemption.Candidate | None, failure: FitError) -> list[Object]:
+        """Keep the room before the first victim is gone, since its replacement is decided at once. Return the pods that lose a nomination."""
+        losers = []
         if candidate is not None:
             self._nominations.add(pod, candidate.node)
-            for loser in self._nominations.less_important(pod, candidate.node):
-                self._nominations.remove(key_of(loser))
+            losers = self._nominations.less_important(pod, candidate.node)
+        elif failure.ends_nomination and self._nominations.node_of(key_of(pod)):
+            losers = [pod]
+        for loser in losers:
+            self._nominations.remove(key_of(loser))
+        return losers
 
     async def _unschedulable(self, waiting: Waiting, message: str, candidate: preemption.Candidate | None) -> None:
         self._metrics.attempts.inc("unschedulable", _scheduler_name(waiting.pod))
@@ -217,12 +228,8 @@ class Scheduler:
         self._metrics.preemption_victims.observe(len(candidate.victims))
         for victim in candidate.victims:
             metadata = victim["metadata"]
-            condition = {
-                "type": "DisruptionTarget",
-                "status": "True",
-                "reason": "PreemptionByScheduler",
-                "message": f"{_scheduler_name(pod)}: preempting to accommodate a higher priority pod",
-            }
+            message = f"{_scheduler_name(pod)}: preempting to accommodate a higher priority pod"
+            condition = self._stamped(victim, pod_conditions.disruption_target("PreemptionByScheduler", message))
             try:
                 patch = {"status": {"conditions": [condition]}}
                 await self._client.patch(resources.PODS, metadata["namespace"], metadata["name"], patch, PatchType.STRATEGIC, "status")
@@ -236,16 +243,19 @@ class Scheduler:
     async def _report(self, pod: Object, message: str, reason: str, nominated: str = "") -> None:
         """The event, and the pod's PodScheduled condition."""
         self._recorders[_scheduler_name(pod)].event(_with_kind(pod), WARNING, "FailedScheduling", "Scheduling", message)
-        condition = {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
-        current: Object = next((c for c in (pod.get("status") or {}).get("conditions") or () if c["type"] == "PodScheduled"), {})
+        condition = self._stamped(pod, {"type": "PodScheduled", "status": "False", "reason": reason, "message": message})
         status: dict[str, Any] = {}
-        if any(current.get(k) != v for k, v in condition.items()):
-            since = timestamps.format_time(self._clock.wall()) if current.get("status") != "False" else current.get("lastTransitionTime")
-            status["conditions"] = [condition | {"lastTransitionTime": since, "lastProbeTime": None}]
+        if not pod_conditions.is_written(pod, condition):
+            status["conditions"] = [condition]
         if nominated:
             status["nominatedNodeName"] = nominated
-        if not status:
-            return
+        if status:
+            await self._patch_status(pod, status)
+
+    def _stamped(self, pod: Object, condition: Object) -> Object:
+        return pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)
+
+    async def _patch_status(self, pod: Object, status: Object) -> None:
         metadata = pod["metadata"]
         try:
             async with self._writing():
@@ -260,6 +270,10 @@ def _with_kind(pod: Object) -> Object:
 
 def _scheduler_name(pod: Object) -> str:
     return pod["spec"].get("schedulerName") or DEFAULT_SCHEDULER
+
+
+def _occupying(pod: Object) -> Any:
+    return meta.labels(pod), pod["spec"], pod_resources.reported(pod)
 
 
 def _deciding(node: Object) -> Any:

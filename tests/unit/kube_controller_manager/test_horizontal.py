@@ -76,7 +76,7 @@ def test_equal_pods_settle_where_each_does_its_share(count: int, milli: int, tar
     pods = [pod(f"p{i}") for i in range(count)]
     found = replicas.by_utilization(count, target, pods, {f"p{i}": Value(milli, NOW) for i in range(count)}, "cpu", SETTINGS)
     utilization = milli * count * 100 // (1000 * count)
-    expected = count if abs(1 - utilization / target) <= 0.1 else math.ceil(round(utilization / target * count, 9))
+    expected = count if 0.9 <= utilization / target <= 1.1 else math.ceil(utilization / target * count)
     assert found.replicas == expected
 
 
@@ -88,13 +88,15 @@ def normalized(spec: Object, current: int, desired: int, history: behavior.Histo
 
 
 def test_growth_is_four_pods_or_the_double_every_quarter_of_a_minute() -> None:
-    assert normalized({}, 1, 50) == behavior.Outcome(
+    assert normalized({}, 1, 50).replicas == 4, "without `behavior`, a step doubles the count or raises it to four"
+    default: Object = {"behavior": {}}
+    assert normalized(default, 1, 50) == behavior.Outcome(
         5, True, ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate")
     )
-    assert normalized({}, 10, 50).replicas == 20
+    assert normalized(default, 10, 50).replicas == 20
     history = behavior.History(changes=[(NOW - 5, 10)])
-    assert normalized({}, 20, 50, history).replicas == 20
-    assert normalized({}, 20, 50, history, NOW + 11).replicas == 40
+    assert normalized(default, 20, 50, history).replicas == 20
+    assert normalized(default, 20, 50, history, NOW + 11).replicas == 40
 
 
 def test_bounds_are_told() -> None:

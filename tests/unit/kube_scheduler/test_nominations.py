@@ -41,6 +41,7 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
     here = node("a", "4")
     leaving, other = pod("leaving", "2"), pod("other", "2")
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    leaving["status"] = {"conditions": [{"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}]}
     for each in (leaving, other):
         here.add_pod(each)
     vip, snapshot = pod("vip", "2", priority=10), Snapshot([here])

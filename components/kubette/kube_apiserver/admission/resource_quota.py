@@ -59,9 +59,7 @@ class ResourceQuota(Plugin):
         if not attrs.namespace or (attrs.group, attrs.resource) in _IGNORED:
             return False
         if attrs.operation is Operation.update:
-            return not attrs.group and (
-                (attrs.resource, attrs.subresource) == ("pods", "resize") or (attrs.resource in _GROWING and not attrs.subresource)
-            )
+            return not attrs.group and _may_take_more(attrs)
         return attrs.operation is Operation.create and not attrs.subresource
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
@@ -77,12 +75,14 @@ class ResourceQuota(Plugin):
             unsaid = quota.unsaid(_hard(one).keys(), attrs.object["spec"])
             if unsaid:
                 raise forbidden(attrs, f"failed quota: {meta.name(one)}: must specify {unsaid}")
-        _check_limited(attrs, limited, covering, kind, used)
+        growth = used if attrs.old_object is None else _growth(quota.usage(kind, attrs.old_object), used)
+        if growth:
+            _check_limited(attrs, limited, covering, kind, used)
         charges: dict[str, Amounts] = {}
         for one in covering:
-            more = dict(used)
-            if attrs.old_object is not None and quota.covers(one, kind, attrs.old_object):
-                add(more, {name: -amount for name, amount in quota.usage(kind, attrs.old_object).items()})
+            # An object that enters a scope is charged in full.
+            was_covered = attrs.old_object is not None and quota.covers(one, kind, attrs.old_object)
+            more = growth if was_covered else used
             more = {name: amount for name, amount in more.items() if amount and name in _hard(one)}
             if more:
                 _check(attrs, one, more, await self._used(attrs, one, kind, more))
@@ -186,12 +186,33 @@ class Queue:
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
+def _may_take_more(attrs: AdmissionAttributes) -> bool:
+    """Whether an update of a core kind can raise its usage or move it into another scope."""
+    if attrs.resource == "pods" and not attrs.subresource:
+        return _has_deadline(attrs.object) != _has_deadline(attrs.old_object)
+    if attrs.subresource:
+        return (attrs.resource, attrs.subresource) in (("pods", "resize"), ("persistentvolumeclaims", "status"))
+    return attrs.resource in _GROWING
+
+
+def _has_deadline(pod: Object | None) -> bool:
+    return pod is not None and pod["spec"].get("activeDeadlineSeconds") is not None
+
+
+def _growth(before: Amounts, after: Amounts) -> Amounts:
+    """What shrinks is left out. The quota controller gives it back when the change is stored."""
+    changes = {name: amount - before.get(name, quantity.zero()) for name, amount in after.items()}
+    return {name: change for name, change in changes.items() if change.nanos > 0}
+
+
 def _hard(one: Object) -> Amounts:
     return amounts((one.get("spec") or {}).get("hard"))
 
 
 def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts) -> None:
     """Raises Forbidden. What becomes less, or stays, may do so above the limit too."""
+    if attrs.subresource == "status":
+        return  # A status reports what has already happened.
     hard = _hard(one)
     over = sorted(name for name, amount in more.items() if name in hard and amount.nanos > 0 and used[name] + amount > hard[name])
     if over:
@@ -220,7 +241,9 @@ def _check_limited(attrs: AdmissionAttributes, limited: list[Object], covering: 
     """Raises Forbidden for what is limited by default and by no quota."""
     assert attrs.object is not None
     allowed = {name for one in covering for name in _hard(one)}
-    open_names = sorted({name for one in limited for part in one.get("matchContains") or () for name in used if part in name} - allowed)
+    parts = [part for one in limited for part in one.get("matchContains") or ()]
+    consumed = {name for name, amount in used.items() if amount}
+    open_names = sorted(name for name in consumed - allowed if any(part in name for part in parts))
     if open_names:
         raise forbidden(attrs, f"insufficient quota to consume: {','.join(open_names)}")
     scopes = [scope for one in limited for scope in one.get("matchScopes") or () if quota.matches(scope, kind, attrs.object)]

@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
+from kubette.client.informer import Handler, wait_synced
 from kubette.client.store import by_node
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.attach_detach import plan
@@ -27,8 +28,11 @@ class AttachDetachController:
                 resources.NODES, resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES, resources.CSIDRIVERS, resources.VOLUMEATTACHMENTS,
             )
         )  # fmt: skip
-        caches = (self._pods, self._nodes, self._claims, self._volumes, self._drivers, self._attachments)
-        self._controller = context.controller("attachdetach", self.reconcile, caches)
+        self._caches = (self._pods, self._nodes, self._claims, self._volumes, self._drivers, self._attachments)
+        self._controller = context.controller("attachdetach", self.reconcile, self._caches)
+        # The attachments that a pod has needed, or that were found at the start. Any other belongs to whoever created it.
+        self._managed: set[str] = set()
+        self._attachments.add_handler(Handler(on_delete=lambda one: self._managed.discard(meta.name(one))))
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(lambda claim: self._used(meta.key(claim)))
         self._attachments.on_change(lambda one: self._controller.enqueue_key(one["spec"]["nodeName"]))
@@ -43,16 +47,19 @@ class AttachDetachController:
             self._pod_changed(pod)
 
     async def run(self) -> None:
+        await wait_synced(self._caches)
+        self._managed |= {meta.name(one) for one in self._attachments.list() if plan.is_of_a_volume(one, self._volumes.get)}
         await self._controller.run()
 
     async def reconcile(self, node: str) -> Result:
         wanted = plan.wanted(node, self._pods.store.by_index("node", node), self._claims.get, self._volumes.get, self._drivers.get)
         everywhere = self._attachments.list()
         held = {meta.name(one): one for one in everywhere if one["spec"]["nodeName"] == node}
+        self._managed |= held.keys() & wanted.keys()
         # The kubelet hears first that a volume is no longer there to be mounted.
         await self._report(node, [one for name, one in held.items() if name in wanted], wanted)
         for name in held.keys() - wanted.keys():
-            if not meta.is_being_deleted(held[name]):
+            if name in self._managed and not meta.is_being_deleted(held[name]):
                 await self._client.delete(resources.VOLUMEATTACHMENTS, "", name)
         waits = False
         for name in wanted.keys() - held.keys():
@@ -66,6 +73,7 @@ class AttachDetachController:
         return Result(RETRY_S) if waits else DONE
 
     async def _attach(self, one: plan.Wanted, node: str) -> None:
+        self._managed.add(plan.attachment_name(one.volume, node))
         try:
             await self._client.create(resources.VOLUMEATTACHMENTS, "", plan.attachment(one.volume, node))
         except status.ApiError as error:

@@ -51,6 +51,14 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
     return found
 
 
+def is_of_a_volume(one: Object, volume_of: Get) -> bool:
+    """Whether an attachment is what this controller makes for an existing CSI volume."""
+    volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")
+    if volume is None or "csi" not in volume["spec"]:
+        return False
+    return meta.name(one) == attachment_name(volume, one["spec"]["nodeName"])
+
+
 def _is_attached(driver: Object | None) -> bool:
     """Some drivers have nothing to attach, and say so; one that says nothing has."""
     return driver is None or spec(driver).get("attachRequired") is not False

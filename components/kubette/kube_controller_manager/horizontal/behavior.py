@@ -1,5 +1,6 @@
 """Pure: how fast a workload may grow and shrink: stabilization windows and policies (KEP-853; upstream: horizontal.go, normalizeDesiredReplicasWithBehaviors)."""
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -9,6 +10,8 @@ Object = dict[str, Any]
 IN_RANGE = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_FEW = ("TooFewReplicas", "the desired replica count is less than the minimum replica count")
 TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maximum replica count")
+_UP_LIMIT = ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate")
+_DOWN_LIMIT = ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate")
 
 _UP = {
     "stabilizationWindowSeconds": 0,
@@ -38,36 +41,36 @@ class Outcome:
 
 def normalize(hpa_spec: Object, history: History, current: int, desired: int, now: float, downscale_stabilization_s: float) -> Outcome:
     """The desired count after windows and policies; remembers the recommendation."""
-    rules = hpa_spec.get("behavior") or {}
-    up, down = {**_UP, **(rules.get("scaleUp") or {})}, {**_DOWN, **(rules.get("scaleDown") or {})}
-    window_up = up.get("stabilizationWindowSeconds") or 0
-    window_down = down.get("stabilizationWindowSeconds")
-    window_down = downscale_stabilization_s if window_down is None else window_down
-    stable, stabilized = _stabilized(history, current, desired, now, window_up, window_down)
-    low, high = hpa_spec.get("minReplicas", 1), hpa_spec["maxReplicas"]
-    if stable > current:
-        most = _ceiling(up, history.changes, current, now)
-        allowed, reason = (most, ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate"))
-        if high <= allowed:
-            allowed, reason = high, TOO_MANY
-        outcome = (min(stable, allowed), stable > allowed, reason if stable > allowed else IN_RANGE)
-    elif stable < current:
-        least = _floor(down, history.changes, current, now)
-        allowed, reason = (least, ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate"))
-        if low >= allowed:
-            allowed, reason = low, TOO_FEW
-        outcome = (max(stable, allowed), stable < allowed, reason if stable < allowed else IN_RANGE)
+    low = hpa_spec.get("minReplicas", 1)
+    high = hpa_spec["maxReplicas"]
+    rules = hpa_spec.get("behavior")
+    if rules is None:
+        # Without `behavior`, the highest recent recommendation holds, and one step at most doubles the count or raises it to four.
+        stable = _remember(history, desired, now, 0, downscale_stabilization_s)[1]
+        stabilized = "" if stable == desired else "ScaleDownStabilized"
+        floor = 0
+        ceiling = max(2 * current, 4)
     else:
-        outcome = (stable, False, IN_RANGE)
-    if outcome[0] > high:
-        return Outcome(high, True, TOO_MANY, stabilized)
-    if outcome[0] < low:
-        return Outcome(low, True, TOO_FEW, stabilized)
-    return Outcome(*outcome, stabilized)
+        up = _UP | (rules.get("scaleUp") or {})
+        down = _DOWN | (rules.get("scaleDown") or {})
+        window_up_s = up.get("stabilizationWindowSeconds") or 0
+        window_down_s = down.get("stabilizationWindowSeconds", downscale_stabilization_s)
+        least, most = _remember(history, desired, now, window_up_s, window_down_s)
+        stable = min(max(current, least), most)
+        direction = "ScaleUpStabilized" if desired >= current else "ScaleDownStabilized"
+        stabilized = "" if stable == desired else direction
+        # A policy that is used up holds the count where it is. It never turns the change round.
+        floor = min(current, _floor(down, history.changes, current, now))
+        ceiling = max(current, _ceiling(up, history.changes, current, now))
+    if stable > min(ceiling, high):
+        return Outcome(min(ceiling, high), True, _UP_LIMIT if ceiling < high else TOO_MANY, stabilized)
+    if stable < max(floor, low):
+        return Outcome(max(floor, low), True, _DOWN_LIMIT if floor > low else TOO_FEW, stabilized)
+    return Outcome(stable, False, IN_RANGE, stabilized)
 
 
-def _stabilized(history: History, current: int, desired: int, now: float, window_up: float, window_down: float) -> tuple[int, str]:
-    """Up as little, and down as little, as anything recommended within the window."""
+def _remember(history: History, desired: int, now: float, window_up: float, window_down: float) -> tuple[int, int]:
+    """Record a recommendation. Return the lowest one within the scale-up window and the highest one within the scale-down window."""
     least, most = desired, desired
     keep = max(window_up, window_down)
     history.recommended = [(at, count) for at, count in history.recommended if at > now - keep]
@@ -77,14 +80,7 @@ def _stabilized(history: History, current: int, desired: int, now: float, window
         if at > now - window_down:
             most = max(most, count)
     history.recommended.append((now, desired))
-    stable = current
-    if stable < least:
-        stable = least
-    if stable > most:
-        stable = most
-    if stable == desired:
-        return stable, ""
-    return stable, "ScaleUpStabilized" if desired >= stable else "ScaleDownStabilized"
+    return least, most
 
 
 def _ceiling(rules: Object, changes: Sequence[tuple[float, int]], current: int, now: float) -> int:
@@ -94,7 +90,7 @@ def _ceiling(rules: Object, changes: Sequence[tuple[float, int]], current: int, 
     for policy in rules["policies"]:
         begun_with = current - _recent(changes, now, policy["periodSeconds"])
         value = policy["value"]
-        limits.append(begun_with + value if policy["type"] == "Pods" else -(-begun_with * (100 + value) // 100))
+        limits.append(begun_with + value if policy["type"] == "Pods" else math.ceil(begun_with * (1 + value / 100)))
     return min(limits) if rules.get("selectPolicy") == "Min" else max(limits)
 
 
@@ -105,7 +101,7 @@ def _floor(rules: Object, changes: Sequence[tuple[float, int]], current: int, no
     for policy in rules["policies"]:
         begun_with = current - _recent(changes, now, policy["periodSeconds"])
         value = policy["value"]
-        limits.append(begun_with - value if policy["type"] == "Pods" else begun_with * (100 - value) // 100)
+        limits.append(begun_with - value if policy["type"] == "Pods" else int(begun_with * (1 - value / 100)))
     return max(limits) if rules.get("selectPolicy") == "Min" else min(limits)
 
 

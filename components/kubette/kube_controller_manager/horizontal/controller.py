@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from kubette.apimachinery import meta, quantity, selectors, timestamps
+from kubette.apimachinery import meta, quantity, selectors, status, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.discovery import discover
 from kubette.client.informer import Handler
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.horizontal import behavior, replicas
@@ -22,6 +22,7 @@ Object = dict[str, Any]
 
 log = logs.logger(__name__)
 
+_SCALE_ATTEMPTS = 5
 _HELD = {
     "ScaleUpStabilized": "recent recommendations were lower than current one, applying the lowest recent recommendation",
     "ScaleDownStabilized": "recent recommendations were higher than current one, applying the highest recent recommendation",
@@ -49,6 +50,8 @@ class HorizontalController:
             initial_readiness_s=options.horizontal_pod_autoscaler_initial_readiness_delay,
             tolerance=options.horizontal_pod_autoscaler_tolerance,
         )
+        self.default_tolerance: float = options.horizontal_pod_autoscaler_tolerance
+        self.reads_tolerances = context.features["HPAConfigurableTolerance"]
         self.metrics = Metrics(self.client)
         self._autoscalers = context.informer(resources.HORIZONTALPODAUTOSCALERS)
         self.pods = context.informer(resources.PODS)
@@ -109,12 +112,12 @@ class _Round:
         except (*FAILURES, NoMetrics) as error:
             self._tell("Warning", "FailedGetScale", str(error))
             self._set("AbleToScale", "False", "FailedGetScale", f"the HPA controller was unable to get the target's current scale: {error}")
-            await self._write(
-                objects.status(self._autoscaler).get("currentReplicas") or 0, objects.status(self._autoscaler).get("desiredReplicas") or 0
-            )
+            await self._store({**objects.status(self._autoscaler), "conditions": self._conditions})
             return
         self._set("AbleToScale", "True", "SucceededGetScale", "the HPA controller was able to get the target's current scale")
         current = int(objects.spec(scale).get("replicas") or 0)
+        # The count that is found counts as the first recommendation, so that nothing shrinks before one window has passed.
+        of.histories.setdefault(self._key, behavior.History(recommended=[(self._now, current)]))
         desired, why = current, ""
         low, high = self._spec.get("minReplicas", 1), self._spec["maxReplicas"]
         if current == 0 and low != 0:
@@ -131,19 +134,31 @@ class _Round:
                 await self._write(current, objects.status(self._autoscaler).get("desiredReplicas") or 0)
                 return
         if desired != current:
-            changed = {**scale, "spec": {**objects.spec(scale), "replicas": desired}}
             try:
-                await of.client.request("PUT", resource.path(self._namespace, reference["name"], "scale"), body=changed)
+                await self._rescale(resource, scale, desired)
             except FAILURES as error:
                 self._tell("Warning", "FailedRescale", f"New size: {desired}; reason: {why}; error: {error}")
                 self._set("AbleToScale", "False", "FailedUpdateScale", f"the HPA controller was unable to update the target scale: {error}")
-                await self._write(current, current)
+                await self._write(current, objects.status(self._autoscaler).get("desiredReplicas") or 0)
                 return
             self._set("AbleToScale", "True", "SucceededRescale", f"the HPA controller was able to update the target scale to {desired}")
             self._tell("Normal", "SuccessfulRescale", f"New size: {desired}; reason: {why}")
             self._history.changes = [(at, n) for at, n in self._history.changes if at > self._now - 3600] + [(self._now, desired - current)]
             log.info("Successfully rescaled", HPA=self._key, currentReplicas=current, desiredReplicas=desired, reason=why)
         await self._write(current, desired, scaled=desired != current)
+
+    async def _rescale(self, resource: Resource, scale: Object, desired: int) -> None:
+        """The target's own controller writes its status at any time, so a conflict is tried again."""
+        path = resource.path(self._namespace, self._spec["scaleTargetRef"]["name"], "scale")
+        for attempt in range(1, _SCALE_ATTEMPTS + 1):
+            try:
+                await self._of.client.request("PUT", path, body={**scale, "spec": {"replicas": desired}})
+            except status.ApiError as error:
+                if error.code != 409 or attempt == _SCALE_ATTEMPTS:
+                    raise
+                scale = await self._of.client.request("GET", path)
+            else:
+                return
 
     @property
     def _history(self) -> behavior.History:
@@ -157,6 +172,7 @@ class _Round:
             try:
                 proposal, name, shown = await self._propose(metric, current, scale)
             except Failed as failure:
+                self._tell("Warning", failure.reason, failure.cause)
                 failures.append(failure)
                 self._current_metrics.append(None)
                 continue
@@ -166,7 +182,6 @@ class _Round:
         count = len(self._spec.get("metrics") or ())
         if failures and (best < 0 or best < current):
             first = failures[0]
-            self._tell("Warning", first.reason, first.cause)
             self._set("ScalingActive", "False", first.reason, f"the HPA was unable to compute the replica count: {first.cause}")
             raise Failed(first.reason, first.cause, f"invalid metrics ({len(failures)} invalid out of {count}), first error is: {first}")
         self._set("ScalingActive", "True", "ValidMetricFound", f"the HPA was able to successfully calculate a replica count from {because}")
@@ -176,16 +191,23 @@ class _Round:
         else:
             self._set("AbleToScale", "True", "ReadyForNewScale", "recommended size matches current size")
         self._set("ScalingLimited", "True" if outcome.limited else "False", *outcome.limit)
-        return outcome.replicas, f"{because} above target" if outcome.replicas > current else "All metrics below target"
+        if best == current:
+            return outcome.replicas, ""
+        return outcome.replicas, f"{because} above target" if best > current else "All metrics below target"
 
     def _find_pods(self, scale: Object) -> None:
         """Raises Failed for a target that does not say which pods are its own, or shares them with another autoscaler."""
         self._selector = objects.status(scale).get("selector") or ""
         if not self._selector:
             said = "selector is required"
+            self._tell("Warning", "SelectorRequired", said)
             self._set("ScalingActive", "False", "InvalidSelector", "the HPA target's scale is missing a selector")
             raise Failed("SelectorRequired", said, said)
-        chosen = selectors.parse_label_selector(self._selector)
+        try:
+            chosen = selectors.parse_label_selector(self._selector)
+        except ValueError as error:
+            said = f"couldn't convert selector into a corresponding internal selector object: {error}"
+            raise self._refusal("InvalidSelector", said) from error
         known = self._of.selectors
         known[self._key] = chosen
         self._pods = [pod for pod in self._of.pods.list() if meta.namespace(pod) == self._namespace and chosen.matches(meta.labels(pod))]
@@ -193,9 +215,13 @@ class _Round:
             key for key, other in known.items() if key.startswith(f"{self._namespace}/") and any(other.matches(meta.labels(p)) for p in self._pods)
         ]
         if len(sharing) > 1:
-            said = f"pods by selector {self._selector} are controlled by multiple HPAs: [{' '.join(sorted(sharing))}]"
-            self._set("ScalingActive", "False", "AmbiguousSelector", said)
-            raise Failed("AmbiguousSelector", said, said)
+            names = " ".join(sorted(sharing))
+            raise self._refusal("AmbiguousSelector", f"pods by selector {self._selector} are controlled by multiple HPAs: [{names}]")
+
+    def _refusal(self, reason: str, message: str) -> Failed:
+        self._tell("Warning", reason, message)
+        self._set("ScalingActive", "False", reason, message)
+        return Failed(reason, message, message)
 
     async def _propose(self, metric: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
         """(proposal, what it is called in events, what the status shows). Raises Failed."""
@@ -212,32 +238,21 @@ class _Round:
                 case _:
                     return await self._by_external(source, current, scale)
         except NoMetrics as error:
-            reason = {"Resource": "Resource", "ContainerResource": "ContainerResource", "Pods": "Pods", "Object": "Object"}.get(kind, "External")
-            said, cause = str(error), str(error)
-            if kind in ("Resource", "ContainerResource"):
-                # Two layers of upstream's words: the event has the inner one.
-                utilization = source["target"].get("averageUtilization") is not None
-                inner = f"unable to get metrics for resource {source['name']}: {cause}" if "metrics API" in cause else cause
-                cause = f"failed to get {source['name']} {'utilization' if utilization else 'usage'}: {inner}"
-                said = f"failed to get {source['name']} {'container ' if kind == 'ContainerResource' else ''}resource metric value: {cause}"
-            elif kind == "Pods":
-                cause = f"unable to get metric {source['metric']['name']}: {cause}"
-                said = f"failed to get pods metric value: {cause}"
-            else:
-                cause = f"unable to get metric {source['metric']['name']}: {cause}"
-                said = f"failed to get {'object' if kind == 'Object' else source['metric']['name'] + ' external'} metric value: {cause}"
-            raise Failed(f"FailedGet{reason}Metric", cause, said) from error
+            raise _failure(self._namespace, kind, source, str(error)) from error
 
     @property
     def _settings(self) -> replicas.Settings:
-        return replace(self._of.settings, now=self._now)
+        settings = replace(self._of.settings, now=self._now)
+        if self._of.reads_tolerances:
+            return replace(settings, tolerance=replicas.tolerance_of(self._spec, self._of.default_tolerance))
+        return settings
 
     async def _by_resource(self, kind: str, source: Object, current: int) -> tuple[Proposal, str, Object]:
         name, container, target = source["name"], source.get("container", ""), source["target"]
         values = await self._of.metrics.of_pods(self._namespace, self._selector, name, container)
         prefix = f"{name} container resource" if kind == "ContainerResource" else f"{name} resource"
         shown: Object = {"name": name, **({"container": container} if container else {})}
-        if target.get("averageUtilization") is not None:
+        if target.get("averageValue") is None:
             found = replicas.by_utilization(current, target["averageUtilization"], self._pods, values, name, self._settings, container)
             shown["current"] = {"averageUtilization": found.utilization, "averageValue": _amount(found.average_milli, name)}
             called = f"{prefix} utilization (percentage of request)"
@@ -245,7 +260,7 @@ class _Round:
             milli = quantity.parse(target["averageValue"]).milli_value
             found = replicas.by_average(current, milli, self._pods, values, name, self._settings)
             shown["current"] = {"averageValue": _amount(found.average_milli, name)}
-            called = prefix
+            called = f"{name} resource"
         return found, called, {"type": kind, kind[0].lower() + kind[1:]: shown}
 
     async def _by_pods(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
@@ -266,7 +281,7 @@ class _Round:
     async def _by_external(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
         value = await self._of.metrics.external(self._namespace, source["metric"])
         found, now = self._by_whole(source["target"], value, current, scale)
-        called = f"external metric {source['metric']['name']}({source['metric'].get('selector')})"
+        called = f"external metric {source['metric']['name']}({_go_selector(source['metric'].get('selector'))})"
         return found, called, {"type": "External", "external": {"metric": source["metric"], "current": now}}
 
     def _by_whole(self, target: Object, value: int, current: int, scale: Object) -> tuple[Proposal, Object]:
@@ -292,7 +307,7 @@ class _Round:
         self._of.recorder.event(body, type, reason, message)
 
     async def _write(self, current: int, desired: int, scaled: bool = False) -> None:
-        status: Object = {
+        found: Object = {
             **{k: v for k, v in objects.status(self._autoscaler).items() if k in ("lastScaleTime",)},
             "currentReplicas": current,
             "desiredReplicas": desired,
@@ -300,9 +315,46 @@ class _Round:
             "currentMetrics": _shown(self._current_metrics),
         }
         if scaled:
-            status["lastScaleTime"] = timestamps.format_time(self._now)
-        if status != objects.status(self._autoscaler):
-            await self._of.client.update(resources.HORIZONTALPODAUTOSCALERS, objects.with_status(self._autoscaler, status), "status")
+            found["lastScaleTime"] = timestamps.format_time(self._now)
+        await self._store(found)
+
+    async def _store(self, found: Object) -> None:
+        if not objects.is_same_status(found, objects.status(self._autoscaler)):
+            await self._of.client.update(resources.HORIZONTALPODAUTOSCALERS, objects.with_status(self._autoscaler, found), "status")
+
+
+def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
+    """Wrap the error of one metric in upstream's words. The metric's event has the inner text, and the summary has the outer one."""
+    is_of_the_api = "metrics API" in error
+    if kind in ("Resource", "ContainerResource"):
+        name = source["name"]
+        measure = "utilization" if source["target"].get("averageValue") is None else "usage"
+        inner = f"unable to get metrics for resource {name}: {error}" if is_of_the_api else error
+        cause = f"failed to get {name} {measure}: {inner}"
+        subject = f"{name} resource" if kind == "Resource" else f"{source['container']} container"
+    elif kind == "External":
+        name = source["metric"]["name"]
+        selector = _go_selector(source["metric"].get("selector"))
+        cause = f"unable to get external metric {namespace}/{name}/{selector}: {error}" if is_of_the_api else error
+        is_average = source["target"].get("averageValue") is not None
+        wrapped = f"failed to get {name} external metric: {cause}" if is_average else f"failed to get external metric {name}: {cause}"
+        return Failed("FailedGetExternalMetric", cause, f"failed to get {name} external metric value: {wrapped}")
+    else:
+        cause = f"unable to get metric {source['metric']['name']}: {error}" if is_of_the_api else error
+        subject = kind.lower()
+    return Failed(f"FailedGet{kind}Metric", cause, f"failed to get {subject} metric value: {cause}")
+
+
+def _go_selector(selector: Object | None) -> str:
+    """Return a label selector as Go prints it."""
+    if selector is None:
+        return "nil"
+    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
+    expressions = "".join(
+        f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{' '.join(one.get('values') or ())}],}},"
+        for one in selector.get("matchExpressions") or ()
+    )
+    return f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
 
 
 def _shown(found: Sequence[Object | None]) -> list[Object] | None:
@@ -311,5 +363,6 @@ def _shown(found: Sequence[Object | None]) -> list[Object] | None:
 
 
 def _amount(milli: int, resource: str = "") -> str:
-    """Memory is told in whole bytes, anything else to the thousandth."""
-    return str(quantity.of(milli // 1000)) if resource == "memory" else str(quantity.of_milli(milli))
+    """Memory is shown with binary suffixes since 1.34."""
+    is_binary = resource == "memory" and version.major_minor() >= (1, 34)
+    return str(quantity.of_milli(milli, quantity.BINARY_SI if is_binary else quantity.DECIMAL_SI))

@@ -26,6 +26,8 @@ class Metrics:
     async def of_pods(self, namespace: str, selector: str, resource: str, container: str = "") -> dict[str, Value]:
         """What each pod uses of a resource, in one container or in all."""
         items = await self._items(f"/apis/{_RESOURCES}/v1beta1/namespaces/{namespace}/pods", {"labelSelector": selector}, "resource")
+        if not items:
+            raise NoMetrics("no metrics returned from resource metrics API")
         found = {}
         for item in items:
             used = {one["name"]: one.get("usage") or {} for one in item.get("containers") or ()}
@@ -34,8 +36,6 @@ class Metrics:
                 continue  # A pod of which a part is unknown is unknown.
             total = sum(quantity.parse(usage[resource]).milli_value for usage in chosen)
             found[item["metadata"]["name"]] = Value(total, timestamps.parse_time(item["timestamp"]), _seconds(item.get("window")))
-        if not found:
-            raise NoMetrics("no metrics returned from resource metrics API")
         return found
 
     async def of_pods_by_name(self, namespace: str, selector: str, metric: Object) -> dict[str, Value]:

@@ -5,14 +5,17 @@ scale-down, so that no pod that is only starting moves the workload.
 """
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.api import pod_resources
 from kubette.apimachinery import meta, quantity, timestamps
 from kubette.kube_controller_manager.objects import spec, status
 
 Object = dict[str, Any]
+
+NO_PODS = "no pods returned by selector while calculating replica count"
 
 
 class NoMetrics(Exception):
@@ -29,13 +32,31 @@ class Value:
 
 
 @dataclass(frozen=True, slots=True)
+class Tolerance:
+    """How far a metric may be below or above its target, as a fraction of the target, before the count changes."""
+
+    down: float
+    up: float
+
+
+def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
+    rules = hpa_spec.get("behavior") or {}
+
+    def of(direction: str) -> float:
+        given = (rules.get(direction) or {}).get("tolerance")
+        return default if given is None else quantity.parse(given).nanos / 10**9
+
+    return Tolerance(down=of("scaleDown"), up=of("scaleUp"))
+
+
+@dataclass(frozen=True, slots=True)
 class Settings:
     """What the flags --horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay and -tolerance say, and now."""
 
     now: float = 0.0
     cpu_initialization_s: float = 300.0
     initial_readiness_s: float = 30.0
-    tolerance: float = 0.1
+    tolerance: float | Tolerance = 0.1
 
 
 @dataclass(slots=True)
@@ -88,17 +109,36 @@ def _starts(pod: Object, value: Value, settings: Settings) -> bool:
 
 def requests_of(pods: Iterable[Object], resource: str, container: str = "") -> dict[str, int]:
     """Milli-units each pod requests. Raises NoMetrics for one without a request."""
-    found = {}
-    for pod in pods:
-        total = 0
-        for one in [*(spec(pod).get("containers") or ()), *(c for c in spec(pod).get("initContainers") or () if c.get("restartPolicy") == "Always")]:
-            if container and one["name"] != container:
-                continue
-            amount = ((one.get("resources") or {}).get("requests") or {}).get(resource)
-            if amount is None:
-                raise NoMetrics(f"missing request for {resource} in container {one['name']} of Pod {meta.name(pod)}")
-            total += quantity.parse(amount).milli_value
-        found[meta.name(pod)] = total
+    return {meta.name(pod): _request(pod, resource, container) for pod in pods}
+
+
+def _request(pod: Object, resource: str, container: str) -> int:
+    if not container and (spec(pod).get("resources") or {}).get("requests"):
+        whole = pod_resources.total(spec(pod), "requests").get(resource)
+        if whole is None:
+            raise NoMetrics(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
+        return whole.milli_value
+    sidecars = [one for one in spec(pod).get("initContainers") or () if one.get("restartPolicy") == "Always"]
+    counted = [one for one in [*spec(pod)["containers"], *sidecars] if container in ("", one["name"])]
+    if not counted:
+        raise NoMetrics(f"container {container} not found in Pod {meta.name(pod)}")
+    total = 0
+    for one in counted:
+        amount = ((one.get("resources") or {}).get("requests") or {}).get(resource)
+        if amount is None:
+            raise NoMetrics(f"missing request for {resource} in container {one['name']} of Pod {meta.name(pod)}")
+        total += quantity.parse(amount).milli_value
+    return total
+
+
+def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups) -> dict[str, int]:
+    """Return the values of the pods that are neither starting nor ending. Raises NoMetrics if there is none."""
+    if not pods:
+        raise NoMetrics(NO_PODS)
+    left_out = groups.unready | groups.ignored
+    found = {name: value.milli for name, value in values.items() if name not in left_out}
+    if not found:
+        raise NoMetrics("did not receive metrics for targeted pods (pods might be unready)")
     return found
 
 
@@ -107,13 +147,13 @@ def by_utilization(
 ) -> Proposal:
     """Raises NoMetrics."""
     pods = list(pods)
-    requests = requests_of(pods, resource, container)
     groups = group(pods, values, resource, settings)
-    usable = {name: value.milli for name, value in values.items() if name not in groups.unready | groups.ignored}
+    usable = _usable(pods, values, groups)
+    requests = requests_of(pods, resource, container)
     utilization, average = _utilization(usable, requests)
     ratio = utilization / target_percent
     fallback = max(100, target_percent)
-    for name in groups.missing:
+    for name in groups.missing if ratio != 1 else ():
         usable[name] = 0 if ratio > 1 else requests[name] * fallback // 100
     if ratio > 1:
         usable.update(dict.fromkeys(groups.unready, 0))
@@ -123,13 +163,12 @@ def by_utilization(
 
 def by_average(current: int, target_milli: int, pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings) -> Proposal:
     """Raises NoMetrics."""
+    pods = list(pods)
     groups = group(pods, values, resource, settings)
-    usable = {name: value.milli for name, value in values.items() if name not in groups.unready | groups.ignored}
-    if not usable:
-        raise NoMetrics("no metrics returned matched known pods")
+    usable = _usable(pods, values, groups)
     average = sum(usable.values()) // len(usable)
     ratio = average / target_milli
-    for name in groups.missing:
+    for name in groups.missing if ratio != 1 else ():
         usable[name] = 0 if ratio > 1 else target_milli
     if ratio > 1:
         usable.update(dict.fromkeys(groups.unready, 0))
@@ -137,33 +176,35 @@ def by_average(current: int, target_milli: int, pods: Iterable[Object], values: 
     return Proposal(_decide(current, ratio, adjusted, groups, len(usable), settings.tolerance), average_milli=average)
 
 
-def by_total(current: int, ready: int, value_milli: int, target_milli: int, tolerance: float) -> Proposal:
+def by_total(current: int, ready: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
     """One value for the whole target: of an object, or from outside."""
     ratio = value_milli / target_milli
     if current == 0:
         return Proposal(math.ceil(ratio), average_milli=value_milli)
-    return Proposal(current if _is_close(ratio, tolerance) else math.ceil(round(ratio * ready, 9)), average_milli=value_milli)
+    return Proposal(current if _is_close(ratio, tolerance) else math.ceil(ratio * ready), average_milli=value_milli)
 
 
-def by_total_average(current: int, value_milli: int, target_milli: int, tolerance: float) -> Proposal:
+def by_total_average(current: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
     """One value, of which each replica is to have its share."""
     share = value_milli / max(current, 1)
     replicas = current if current and _is_close(share / target_milli, tolerance) else math.ceil(value_milli / target_milli)
     return Proposal(replicas, average_milli=math.ceil(share))
 
 
-def _decide(current: int, ratio: float, adjusted: float, groups: Groups, count: int, tolerance: float) -> int:
+def _decide(current: int, ratio: float, adjusted: float, groups: Groups, count: int, tolerance: float | Tolerance) -> int:
     if not groups.missing and not (groups.unready and ratio > 1):
-        return current if _is_close(ratio, tolerance) else math.ceil(round(ratio * groups.ready, 9))
+        return current if _is_close(ratio, tolerance) else math.ceil(ratio * groups.ready)
     if _is_close(adjusted, tolerance) or (ratio < 1) != (adjusted < 1):
         return current
-    wanted = math.ceil(round(adjusted * count, 9))
+    wanted = math.ceil(adjusted * count)
     # What was assumed for the missing must not turn the change round.
     return current if (adjusted < 1) == (wanted > current) else wanted
 
 
-def _is_close(ratio: float, tolerance: float) -> bool:
-    return abs(1 - ratio) <= tolerance
+def _is_close(ratio: float, tolerance: float | Tolerance) -> bool:
+    if isinstance(tolerance, Tolerance):
+        return 1 - tolerance.down <= ratio <= 1 + tolerance.up
+    return 1 - tolerance <= ratio <= 1 + tolerance
 
 
 def _utilization(values: Mapping[str, int], requests: Mapping[str, int]) -> tuple[int, int]:

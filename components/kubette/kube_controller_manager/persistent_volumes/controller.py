@@ -79,7 +79,7 @@ class PersistentVolumeBinder:
 
     async def _reconcile_claim(self, key: str) -> Result:
         claim = self._claims.get(key)
-        if claim is None or meta.is_being_deleted(claim):
+        if claim is None:
             return DONE
         classes = {meta.name(one): one for one in self._classes.list()}
         world = plan.World(self._volumes.list(), classes, self._pods.store.by_index("claim", key))
@@ -95,7 +95,7 @@ class PersistentVolumeBinder:
             self._tell(claim, "PersistentVolumeClaim", step.told)
         if step.provisioner:
             claim = await self._call(claim, step.provisioner)
-        await self._set_claim_status(claim, {**objects.status(claim), "phase": step.phase})
+        await self._set_claim_status(claim, plan.unbound_status(claim, step.phase))
         # What is wanted in vain is said again from time to time, as a person who asks later sees no old events.
         return DONE if step.phase == "Lost" else Result(self._sync_period_s)
 
@@ -133,6 +133,8 @@ class PersistentVolumeBinder:
         step = plan.for_volume(volume, claim)
         if step.reclaims and not await self._is_gone(reference):
             return Result(1.0)
+        if step.has_wrong_mode and claim is not None:
+            self._tell_wrong_mode(volume, claim)
         if step.unreserved is not None:
             volume = await self._client.update(resources.PERSISTENTVOLUMES, step.unreserved)
         volume = await self._set_volume_phase(volume, step.phase)
@@ -154,7 +156,7 @@ class PersistentVolumeBinder:
 
     async def _set_volume_phase(self, volume: Object, phase: str, message: str = "") -> Object:
         current = objects.status(volume)
-        if current.get("phase") == phase and (current.get("message") or "") == message:
+        if current.get("phase") == phase:
             return volume
         wanted: Object = {"phase": phase, "lastPhaseTransitionTime": self._now()}
         if message:
@@ -192,6 +194,12 @@ class PersistentVolumeBinder:
         if objects.status(volume).get("phase") != "Failed":
             self._tell(volume, "PersistentVolume", plan.Told("Warning", reason, message))
         await self._set_volume_phase(volume, "Failed", message)
+
+    def _tell_wrong_mode(self, volume: Object, claim: Object) -> None:
+        to_volume = f'Cannot bind PersistentVolume to requested PersistentVolumeClaim "{meta.name(claim)}" due to incompatible volumeMode.'
+        to_claim = f'Cannot bind PersistentVolume "{meta.name(volume)}" to requested PersistentVolumeClaim due to incompatible volumeMode.'
+        self._tell(volume, "PersistentVolume", plan.Told("Warning", "VolumeMismatch", to_volume))
+        self._tell(claim, "PersistentVolumeClaim", plan.Told("Warning", "VolumeMismatch", to_claim))
 
     def _tell(self, obj: Object, kind: str, told: plan.Told) -> None:
         self._recorder.event({**obj, "apiVersion": "v1", "kind": kind}, told.type, told.reason, told.message)

@@ -1,13 +1,14 @@
 """Pure: what is to be done about one claim, and about one volume (upstream: pkg/controller/volume/persistentvolume/pv_controller.go)."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api import volumes
 from kubette.api.volumes import best_match, class_of
-from kubette.apimachinery import meta
+from kubette.apimachinery import meta, quantity
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.kube_controller_manager.pods import is_terminal
 
 Object = dict[str, Any]
 
@@ -23,6 +24,7 @@ _MOVED_OUT = {
     "kubernetes.io/portworx-volume": "pxd.portworx.com",
     "kubernetes.io/vsphere-volume": "csi.vsphere.vmware.com",
 }
+_PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
 MISBOUND = "Two claims are bound to the same volume, this one is bound incorrectly"
 
 
@@ -62,19 +64,31 @@ def for_claim(claim: Object, world: World) -> ClaimStep:
     if named:
         return _claim_that_names(claim, named, world)
     storage_class = world.classes.get(class_of(claim))
-    waits = volumes.waits_for_consumer(storage_class) and volumes.SELECTED_NODE not in meta.annotations(claim)
-    found = best_match(claim, world.volumes, waits=waits)
+    waits = volumes.waits_for_consumer(storage_class)
+    found = _closest_match(claim, world.volumes, waits)
     if found is not None:
         return ClaimStep("Bound", found)
-    if best_match(claim, map(_soon_available, world.volumes), waits=waits) is not None:
+    if _closest_match(claim, map(_soon_available, world.volumes), waits) is not None:
         return ClaimStep()  # Made together with the claim: its turn comes when the volume has its phase, and nothing is wrong until then.
     if not class_of(claim) and spec(claim).get("storageClassName") is None and (default := volumes.default_class(world.classes.values())):
         return ClaimStep(storage_class=default)
-    if waits:
+    if waits and volumes.SELECTED_NODE not in meta.annotations(claim):
         return ClaimStep(told=_waiting(world.consumers))
     if not class_of(claim):
         return ClaimStep(told=Told("Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set"))
     return _provision(class_of(claim), storage_class)
+
+
+def _closest_match(claim: Object, candidates: Iterable[Object], waits: bool) -> Object | None:
+    """Volumes with the fewest access modes are tried first, whatever their size, so that versatile ones are left for claims that need them."""
+    by_modes: dict[frozenset[str], list[Object]] = {}
+    for volume in candidates:
+        if volumes.has_access_modes_of(volume, claim):
+            by_modes.setdefault(frozenset(volume["spec"]["accessModes"]), []).append(volume)
+    for modes in sorted(by_modes, key=len):
+        if found := best_match(claim, by_modes[modes], waits=waits):
+            return found
+    return None
 
 
 def _soon_available(volume: Object) -> Object:
@@ -83,12 +97,12 @@ def _soon_available(volume: Object) -> Object:
 
 
 def _waiting(consumers: Sequence[Object]) -> Told:
-    if not consumers:
+    unscheduled = [meta.name(pod) for pod in consumers if not spec(pod).get("nodeName") and not is_terminal(pod)]
+    if not unscheduled:
         return Told("Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
-    unscheduled = [meta.name(pod) for pod in consumers if not spec(pod).get("nodeName")]
     if len(unscheduled) > 1:
         return Told("Normal", "WaitForPodScheduled", f"waiting for pods {','.join(sorted(unscheduled))} to be scheduled")
-    return Told("Normal", "WaitForPodScheduled", f"waiting for pod {(unscheduled or [meta.name(consumers[0])])[0]} to be scheduled")
+    return Told("Normal", "WaitForPodScheduled", f"waiting for pod {unscheduled[0]} to be scheduled")
 
 
 def _provision(name: str, storage_class: Object | None) -> ClaimStep:
@@ -127,7 +141,8 @@ def _bound_claim(claim: Object, named: str, world: World) -> ClaimStep:
     volume = _volume(named, world)
     if volume is None:
         return ClaimStep("Lost", told=Told("Warning", "ClaimLost", LOST_VOLUME))
-    if not volume["spec"].get("claimRef") or volumes.is_for(volume, claim):
+    reference = volume["spec"].get("claimRef")
+    if not reference or (reference.get("uid") or "") == meta.uid(claim):
         return ClaimStep("Bound", volume)
     return ClaimStep("Lost", told=Told("Warning", "ClaimMisbound", MISBOUND))
 
@@ -144,6 +159,7 @@ class VolumeStep:
     reclaims: bool = False
     unreserved: Object | None = None
     asks: str = ""  # key of the claim whose turn it is
+    has_wrong_mode: bool = False  # it is reserved for a claim of another volumeMode
 
 
 def for_volume(volume: Object, claim: Object | None) -> VolumeStep:
@@ -158,10 +174,15 @@ def for_volume(volume: Object, claim: Object | None) -> VolumeStep:
     if claim is None or meta.uid(claim) != reference["uid"]:
         return VolumeStep("Failed" if phase == "Failed" else "Released", reclaims=True)
     bound_to = spec(claim).get("volumeName")
+    if not bound_to and not volumes.has_mode_of(volume, claim):
+        return VolumeStep(phase, has_wrong_mode=True)
     if not bound_to:
         return VolumeStep(phase if phase != "Pending" else "Available", asks=key)
     if bound_to == meta.name(volume):
         return VolumeStep("Bound")
+    if volumes.PROVISIONED_BY in meta.annotations(volume) and spec(volume).get("persistentVolumeReclaimPolicy") == "Delete":
+        # It was made for a claim that has found another volume meanwhile. Its provisioner deletes it.
+        return VolumeStep("Failed" if phase == "Failed" else "Released")
     return VolumeStep("Available", unreserved=unreserved(volume))
 
 
@@ -186,8 +207,29 @@ def claim_bound_to(claim: Object, volume: Object) -> Object:
 
 def claim_status(claim: Object, volume: Object) -> Object:
     """What a bound claim shows of its volume."""
-    found = {**status(claim), "phase": "Bound", "accessModes": volume["spec"]["accessModes"], "capacity": volume["spec"]["capacity"]}
+    found = {**status(claim), "phase": "Bound", "accessModes": volume["spec"]["accessModes"]}
+    previous_phase = status(claim).get("phase") or "Pending"
+    # Once the claim is bound, its capacity and its attributes class are the resizer's to change.
+    if previous_phase != "Bound":
+        found["capacity"] = _usable_capacity(volume)
+    if previous_phase == "Pending" and spec(volume).get("volumeAttributesClassName"):
+        found["currentVolumeAttributesClassName"] = spec(volume)["volumeAttributesClassName"]
     return found
+
+
+def _usable_capacity(volume: Object) -> Object:
+    """A volume whose file system has not grown with it yet is annotated with its earlier size."""
+    try:
+        return {"storage": quantity.canonical(meta.annotations(volume)[_PRE_RESIZE_CAPACITY])}
+    except (KeyError, ValueError):
+        return dict(volume["spec"]["capacity"])
+
+
+def unbound_status(claim: Object, phase: str) -> Object:
+    """Return the status of a claim that is Pending or Lost. It shows nothing of a volume."""
+    of_a_volume = ("accessModes", "capacity", "currentVolumeAttributesClassName")
+    kept = {name: value for name, value in status(claim).items() if name not in of_a_volume}
+    return {**kept, "phase": phase}
 
 
 def disposal(volume: Object) -> str:

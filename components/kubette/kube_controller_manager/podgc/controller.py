@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta, status, timestamps
+from kubette.api import pod_conditions
+from kubette.apimachinery import meta, status
 from kubette.client import resources
 from kubette.client.rest import FAILURES, PatchType
 from kubette.component_base import logs
@@ -26,6 +27,14 @@ class PodGCController:
         self._clock = cluster_time.ClusterClock(context.clock)
         self._pods = context.informer(resources.PODS)
         self._nodes = context.informer(resources.NODES)
+        self._tracks_generation = context.features["PodObservedGenerationTracking"]
+        labels = ("namespace", "reason")
+        self._deletions = context.registry.counter(
+            "pod_gc_collector_force_delete_pods_total", "The number of pods that the pod garbage collector has force deleted.", labels
+        )
+        self._errors = context.registry.counter(
+            "pod_gc_collector_force_delete_pod_errors_total", "The number of errors that the pod garbage collector met when deleting pods.", labels
+        )
         self._missing_since: dict[str, float] = {}
 
     async def run(self) -> None:
@@ -61,21 +70,23 @@ class PodGCController:
         pod = removal.pod
         namespace, name = meta.namespace(pod), meta.name(pod)
         log.info("PodGC is force deleting Pod", pod=meta.key(pod), why=removal.why)
+        self._deletions.inc(namespace, plan.METRIC_REASONS[removal.why])
         try:
             if not pods.is_terminal(pod):
                 await self._fail(pod, removal)
             await self._client.delete(resources.PODS, namespace, name, uid=meta.uid(pod), grace_period_s=0)
         except FAILURES as error:
             if not status.is_not_found(error):
+                self._errors.inc(namespace, plan.METRIC_REASONS[removal.why])
                 log.error("Failed to garbage collect pod", err=error, pod=meta.key(pod))
 
     async def _fail(self, pod: Object, removal: plan.Removal) -> None:
         """What counts pods (a Job) must see how this one ended."""
         change: Object = {"phase": "Failed"}
+        if self._tracks_generation:
+            change["observedGeneration"] = meta.generation(pod)
         if removal.reason:
-            stamp = timestamps.format_time(self._clock.wall())
-            change["conditions"] = [
-                {"type": "DisruptionTarget", "status": "True", "reason": removal.reason, "message": removal.message, "lastTransitionTime": stamp}
-            ]
+            condition = pod_conditions.disruption_target(removal.reason, removal.message)
+            change["conditions"] = [pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)]
         patch = {"metadata": {"uid": meta.uid(pod)}, "status": change}
         await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status")

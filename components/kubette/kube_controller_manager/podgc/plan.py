@@ -6,11 +6,18 @@ from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager import pods
-from kubette.kube_controller_manager.objects import spec
+from kubette.kube_controller_manager.objects import spec, status
 
 Object = dict[str, Any]
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
+# The `reason` label of the metrics, by `Removal.why`.
+METRIC_REASONS = {
+    "terminated": "terminated",
+    "orphaned": "orphaned",
+    "terminating and unscheduled": "unscheduled",
+    "out of service": "out-of-service",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +31,12 @@ class Removal:
 
 
 def surplus_terminated(all_pods: Sequence[Object], threshold: int) -> list[Removal]:
-    """The oldest finished pods beyond the threshold; 0 or less keeps all."""
+    """The finished pods beyond the threshold: evicted ones first, then the oldest. A threshold of 0 or less keeps all."""
     finished = [p for p in all_pods if pods.is_terminal(p)]
     surplus = len(finished) - threshold
     if threshold <= 0 or surplus <= 0:
         return []
-    oldest = sorted(finished, key=lambda p: (meta.creation_timestamp(p), meta.name(p)))[:surplus]
+    oldest = sorted(finished, key=lambda p: (status(p).get("reason") != "Evicted", meta.creation_timestamp(p), meta.name(p)))[:surplus]
     return [Removal(p, "terminated") for p in oldest]
 
 

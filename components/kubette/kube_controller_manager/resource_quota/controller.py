@@ -12,7 +12,7 @@ from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
 from kubette.client.store import by_namespace
-from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_quota import usage
 from kubette.stdx import cluster_time
@@ -50,7 +50,7 @@ class ResourceQuotaController:
 
     def _updated(self, old: Object, new: Object) -> None:
         # Metadata alone counts nothing: heartbeats of a thousand objects would be a thousand sums.
-        if objects.spec(old) != objects.spec(new) or pods.is_terminal(old) != pods.is_terminal(new):
+        if self._quotas.store.by_index(NAMESPACE, meta.namespace(new)) and usage.counted_part(old) != usage.counted_part(new):
             self._changed(new)
 
     async def run(self) -> None:
@@ -77,8 +77,8 @@ class ResourceQuotaController:
         caches = {name: self._caches.get(name) or self._follow(name) for name in sorted(usage.needed_resources(hard))}
         filled = {name: cache for name, cache in caches.items() if cache is not None and cache.has_synced}
         contents = {name: cache.store.by_index(NAMESPACE, meta.namespace(quota)) for name, cache in filled.items()}
-        unknown = [name for name, cache in caches.items() if cache is not None and name not in filled]
-        found = {"hard": hard, "used": usage.used(quota, contents, unknown)}
+        unknown = [name for name in caches if name not in filled]
+        found = {"hard": hard, "used": usage.used(quota, contents, unknown, self._context.clock.wall())}
         if found != {"hard": objects.status(quota).get("hard") or {}, "used": objects.status(quota).get("used") or {}}:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
         return DONE

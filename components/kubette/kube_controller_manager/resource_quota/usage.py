@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from kubette.api import pod_resources
 from kubette.api import quota as counting
 from kubette.apimachinery import quantity
 from kubette.kube_controller_manager.objects import spec, status
@@ -12,6 +13,23 @@ Object = dict[str, Any]
 _BY_NAME = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 # Of these more than their number counts, so that their whole content is needed.
 WHOLE = frozenset({"persistentvolumeclaims", "pods", "services"})
+_OF_PODS = frozenset(
+    {"pods", "count/pods", "cpu", "memory", "ephemeral-storage"}
+    | {"requests.cpu", "requests.memory", "requests.ephemeral-storage"}
+    | {"limits.cpu", "limits.memory", "limits.ephemeral-storage"}
+)
+
+
+def counted_part(obj: Object) -> list[object]:
+    """Return what the usage and the scopes of an object depend on. Changes of anything else need no new sum."""
+    found = status(obj)
+    return [
+        spec(obj),
+        found.get("phase") in ("Succeeded", "Failed"),
+        found.get("allocatedResources"),
+        pod_resources.reported(obj),
+        counting.attributes_classes(obj),
+    ]
 
 
 def needed_resources(hard: Iterable[str]) -> set[str]:
@@ -31,13 +49,22 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
     return found
 
 
-def used(quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = ()) -> dict[str, str]:
+def is_counted(name: str) -> bool:
+    """Whether any kind counts towards a limit of this name. A limit such as `limits.example.com/gpu` is valid, but nothing does."""
+    if needed_resources([name]) != {"pods"} or name in _OF_PODS:
+        return True
+    if name.startswith(("hugepages-", "requests.hugepages-", "requests.deviceclass.resource.kubernetes.io/")):
+        return True
+    return name.startswith("requests.") and "/" in name and "kubernetes.io/" not in name
+
+
+def used(quota: Object, contents: Mapping[str, Sequence[Object]], unknown: Sequence[str] = (), now: float | None = None) -> dict[str, str]:
     """The `status.used` of a quota; `contents` are the namespace's objects by group-resource. Of `unknown` kinds it says what it said."""
-    total = {name: quantity.zero() for name in spec(quota).get("hard") or {}}
+    total = {name: quantity.zero() for name in spec(quota).get("hard") or {} if is_counted(name)}
     for group_resource, found in contents.items():
         for obj in found:
             if counting.covers(quota, group_resource, obj):
-                for name, amount in counting.usage(group_resource, obj).items():
+                for name, amount in counting.usage(group_resource, obj, now).items():
                     if name in total:
                         total[name] = total[name] + amount
     before = {name: amount for name, amount in (status(quota).get("used") or {}).items() if name in total}

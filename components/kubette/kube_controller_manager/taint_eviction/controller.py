@@ -2,14 +2,15 @@
 
 from typing import Any
 
-from kubette.apimachinery import meta, status, timestamps
+from kubette.api import pod_conditions
+from kubette.apimachinery import meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.rest import PatchType
 from kubette.client.store import by_node, key_of
 from kubette.component_base import logs
-from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.taint_eviction import plan
 from kubette.stdx import cluster_time
@@ -27,6 +28,10 @@ class TaintEvictionController:
         self._recorder = context.recorder("taint-eviction-controller", self._client)
         self._clock = cluster_time.ClusterClock(context.clock)
         self._timeout_s = context.options.pod_eviction_timeout
+        self._tracks_generation = context.features["PodObservedGenerationTracking"]
+        self._deletions = context.registry.counter(
+            "taint_eviction_controller_pod_deletions_total", "The number of pods that the taint eviction controller has deleted."
+        )
         self._nodes = context.informer(resources.NODES)
         self._pods = context.informer(resources.PODS, {"node": by_node})
         self._since: dict[str, tuple[str, float]] = {}  # key -> (uid, monotonic time)
@@ -60,7 +65,7 @@ class TaintEvictionController:
     async def reconcile(self, key: str) -> Result:
         pod = self._pods.get(key)
         node = self._nodes.get(objects.spec(pod).get("nodeName") or "") if pod is not None else None
-        if pod is None or node is None or pods.is_terminal(pod) or meta.is_being_deleted(pod):
+        if pod is None or node is None or meta.is_being_deleted(pod):
             self._since.pop(key, None)
             return DONE
         taints = plan.no_execute(objects.spec(node).get("taints") or [])
@@ -88,17 +93,13 @@ class TaintEvictionController:
     async def _evict(self, pod: Object) -> None:
         namespace, name = meta.namespace(pod), meta.name(pod)
         log.info("Deleting pod", pod=key_of(pod))
-        condition = {
-            "type": "DisruptionTarget",
-            "status": "True",
-            "reason": "DeletionByTaintManager",
-            "message": "Taint manager: deleting due to NoExecute taint",
-            "lastTransitionTime": timestamps.format_time(self._clock.wall()),
-        }
+        condition = pod_conditions.disruption_target("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
+        condition = pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)
         patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"conditions": [condition]}}
         try:
             await self._client.patch(resources.PODS, namespace, name, patch, PatchType.STRATEGIC, "status")
             await self._client.delete(resources.PODS, namespace, name, uid=meta.uid(pod))
+            self._deletions.inc()
         except status.ApiError as error:
             if error.code not in (404, 409):
                 raise

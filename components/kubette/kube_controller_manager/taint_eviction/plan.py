@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
+from kubette.api.taints import toleration_matches
 from kubette.apimachinery import meta, timestamps
 
 Object = dict[str, Any]
@@ -18,23 +19,18 @@ def no_execute(taints: Sequence[Object]) -> list[Object]:
 
 def tolerates(toleration: Object, taint: Object) -> bool:
     """ToleratesTaint: effect, key and (unless Exists) value agree; an empty key with Exists tolerates all."""
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
-        return False
-    if toleration.get("key") and toleration["key"] != taint["key"]:
-        return False
-    if toleration.get("operator", "Equal") == "Exists":
-        return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
+    return toleration_matches(toleration, taint)
 
 
 def stay_s(taints: Sequence[Object], tolerations: Sequence[Object]) -> float | None:
     """Seconds the pod may stay: 0 when a taint is not tolerated, None for ever, else the shortest tolerationSeconds used."""
     used: list[Object] = []
     for taint in taints:
-        matching = [t for t in tolerations if tolerates(t, taint)]
-        if not matching:
+        # Only the first toleration that matches counts, even if a later one is shorter.
+        matching = next((t for t in tolerations if tolerates(t, taint)), None)
+        if matching is None:
             return 0.0
-        used += matching
+        used.append(matching)
     limits = [max(0.0, float(t["tolerationSeconds"])) for t in used if t.get("tolerationSeconds") is not None]
     return min(limits) if limits else None
 

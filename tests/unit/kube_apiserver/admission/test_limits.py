@@ -177,7 +177,8 @@ async def test_an_update_pays_the_difference() -> None:
     with pytest.raises(ApiError, match="requested: services.nodeports=1, used: services.nodeports=1"):
         await admit(objects, write(obj("Service", "two", spec={"type": "NodePort", "ports": [{}]}), old))
     await admit(objects, write(old, obj("Service", "web", spec={"type": "NodePort", "ports": [{}]})))
-    assert objects.objects[0]["status"]["used"] == {"services": "1", "services.nodeports": "0"}
+    # The write may still fail, so it is the quota controller that gives the port back.
+    assert objects.objects[0]["status"]["used"] == {"services": "1", "services.nodeports": "1"}
 
 
 @pytest.mark.parametrize(

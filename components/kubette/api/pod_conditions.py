@@ -1,0 +1,31 @@
+"""Pure: the conditions that the control plane writes on pods (upstream: pkg/api/v1/pod, UpdatePodCondition)."""
+
+from typing import Any
+
+from kubette.apimachinery import meta, timestamps
+
+Object = dict[str, Any]
+
+
+def stamped(pod: Object, condition: Object, now: float, tracks_generation: bool) -> Object:
+    """Return the condition with its transition time and the generation of the pod that it is about.
+
+    `tracks_generation` is the feature gate PodObservedGenerationTracking. Without it, only a generation that is already there is kept current.
+    """
+    current = meta.condition(pod, condition["type"]) or {}
+    found = {**condition, "lastTransitionTime": timestamps.format_time(now)}
+    if current.get("status") == condition["status"] and current.get("lastTransitionTime"):
+        found["lastTransitionTime"] = current["lastTransitionTime"]
+    if meta.generation(pod) and (tracks_generation or current.get("observedGeneration")):
+        found["observedGeneration"] = meta.generation(pod)
+    return found
+
+
+def is_written(pod: Object, condition: Object) -> bool:
+    """Whether the pod already has every field of this condition."""
+    current = meta.condition(pod, condition["type"]) or {}
+    return condition.items() <= current.items()
+
+
+def disruption_target(reason: str, message: str) -> Object:
+    return {"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message}
