@@ -121,6 +121,18 @@ async def test_logs_are_streamed_from_the_kubelet(server: Server, kubelet: int) 
     assert (code, body) == (200, b"one\n/containerLogs/default/web/c?timestamps=true&tailLines=5\n")
 
 
+@pytest.mark.parametrize(("protocol", "decode"), [("binary.k8s.io", bytes), ("base64.binary.k8s.io", base64.b64decode)])
+async def test_logs_are_sent_over_a_websocket(server, kubelet, protocol, decode):
+    headers = {"Authorization": f"Bearer {server.token}"}
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False), headers=headers) as session:
+        async with session.ws_connect(f"{server.url}{PODS}/web/log", protocols=[protocol]) as socket:
+            messages = [decode(message.data) async for message in socket]
+        with pytest.raises(aiohttp.WSServerHandshakeError, match="400"):
+            await session.ws_connect(f"{server.url}{PODS}/refused/log", protocols=[protocol])
+    assert messages[0] == b""
+    assert b"".join(messages) == b"one\n/containerLogs/default/web/c\n"
+
+
 async def test_logs_that_the_kubelet_refuses_are_a_status(server: Server, kubelet: int) -> None:
     code, body = await _request(server, "GET", f"{PODS}/refused/log")
     answer = json.loads(body)

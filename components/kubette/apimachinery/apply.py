@@ -173,6 +173,7 @@ def track_update(
     if old is not None and not managed:
         _set_managed(new, {})  # an object that has none is not tracked before somebody applies
         return
+    managed = _of_group(managed, api_version)
     new_seen = _without_managed_fields(new)
     old_seen = _without_managed_fields(old) if old is not None else _empty_object(new_seen, schema)
     comparison = typed.compare(old_seen, new_seen, schema)
@@ -189,6 +190,12 @@ def track_update(
         fields = field_set.union(former.fields, gained)
         managed[identity] = Entry(fields, time if fields != former.fields or not former.time else former.time)
     _set_managed(new, _cap(managed))
+
+
+def _of_group(managed: Managed, api_version: str) -> Managed:
+    """Events are served in two API groups. Upstream cannot convert managed fields between groups, and forgets those of the other one."""
+    group = api_version.rpartition("/")[0]
+    return {manager: entry for manager, entry in managed.items() if manager.api_version.rpartition("/")[0] == group}
 
 
 def _take(managed: Managed, taker: Manager | None, changed: Trie, removed: Trie) -> Managed:
@@ -287,6 +294,7 @@ def apply(
         fields = field_set.difference(compared.added, _STRIPPED)
         if fields:
             managed = {Manager(BEFORE_FIRST_APPLY, UPDATE, api_version): Entry(fields, time)}
+    managed = _of_group(managed, api_version)
     try:
         merged, result = _apply_configuration(live_seen, config, identity, managed, force, schema, reset_fields)
     except _Conflicts as conflicts:

@@ -11,8 +11,9 @@ from kubette.apimachinery import timestamps
 from kubette.client import kubeconfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
-from kubette.component_base import http_server, logs, metrics, process_metrics, version
+from kubette.component_base import health, http_server, logs, metrics, process_metrics, version
 from kubette.component_base.run import StartupError
+from kubette.component_base.slis import Slis
 from kubette.kube_proxy import config, iptables
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.iptables import Iptables
@@ -138,6 +139,9 @@ def _metrics(registry: metrics.Registry, mode: str, backend: Backend) -> web.App
 
     app = web.Application()
     app.router.add_get("/metrics", show)
+    slis = Slis(SYSTEM_CLOCK.wall())
+    health.install(app, "/healthz", {}, slis)
+    health.install_slis(app, slis)
     app.router.add_get("/proxyMode", proxy_mode)
     app.router.add_get("/version", show_version)
     if isinstance(backend, Userspace):

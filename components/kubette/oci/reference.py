@@ -57,7 +57,7 @@ def parse(text: str) -> Reference:
     if head == DEFAULT_DOMAIN and "/" not in path:
         path = f"{OFFICIAL}/{path}"
     if path != path.lower():
-        raise InvalidReference("invalid reference format: repository name must be lowercase")
+        raise InvalidReference(f"invalid reference format: repository name ({path}) must be lowercase")
     if not _DOMAIN.fullmatch(head) or not all(_COMPONENT.fullmatch(part) for part in path.split("/")):
         raise InvalidReference("invalid reference format")
     if ":" in rest.rpartition("/")[2] and not _TAG.fullmatch(tag):

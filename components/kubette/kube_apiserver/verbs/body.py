@@ -135,10 +135,14 @@ def _in_order_of_text(texts: list[str], raw: bytes) -> list[str]:
     wanted = set(texts)
     seen: set[str] = set()
     ordered = []
+    skipped = "\0"
     for path in codec.key_paths(raw):
         unknown = f'unknown field "{path}"'
+        if path.startswith((f"{skipped}.", f"{skipped}[")):
+            continue
         if unknown in wanted:
             ordered.append(unknown)
+            skipped = path
         elif path in seen:
             ordered.append(f'duplicate field "{path}"')
         seen.add(path)

@@ -1,4 +1,4 @@
-"""Managed fields of a custom resource whose versions a webhook converts.
+"""Managed fields of a resource whose versions differ: autoscalers, and custom resources that a webhook converts.
 
 A manager's fields are named as in the version that it wrote. Which of them a write in another version touches is seen only by converting the object,
 before and after, to that version.
@@ -21,10 +21,12 @@ Object = dict[str, Any]
 def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
     """The other versions in which somebody manages fields."""
     kind, codec = call.resource.kind, call.resource.codec
-    if codec is None or not codec.has_webhook:
+    if codec is not None and not codec.has_webhook:
         return
     for api_version in sorted({entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}):
-        if found := call.core.resources.find(kind.group, api_version.rpartition("/")[2], kind.resource):
+        group, _, version = api_version.rpartition("/")
+        found = call.core.resources.find(group, version, kind.resource)
+        if found is not None and group == kind.group:
             yield found
 
 

@@ -15,7 +15,7 @@ from kubette.kube_apiserver.custom_schemas import keywords, type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, write
+from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, verbatim, write
 
 Object = dict[str, Any]
 
@@ -211,6 +211,8 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         renamed = await other_versions.renamed_fields(call, live or {}, apply.Manager(manager, apply.APPLY, kind.api_version, subresource))
         merged = apply.apply(live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored, renamed)
         merged = validation.copy(merged)
+        if live is not None and call.resource.strategy.verbatim:
+            await verbatim.note_applied(call, merged, live)
         conform(merged)
         update.check_name(call, merged)
         if old:

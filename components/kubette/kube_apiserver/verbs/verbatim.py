@@ -47,14 +47,17 @@ def _unmanaged(obj: Object) -> Object:
     return obj | {"metadata": obj["metadata"] | {"managedFields": None}}
 
 
+async def note_applied(call: Call, merged: Object, live: Object) -> None:
+    """An apply that changes nothing encodes nothing, so the stored spelling stays. Even an empty list counts as a change here."""
+    call.spelling = await _stored(call) if _unmanaged(merged) == _unmanaged(live) else ""
+
+
 async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
     """Of an update that leaves the meaning as it is: another is the strategy's to refuse. Protobuf is answered without blanks, so it may come back so."""
     name = call.resource.strategy.verbatim
     sent_as = call.request.headers.get("Content-Type", "")
     if obj.get(name) != old.get(name) or sent_as.startswith(bodies.PROTOBUF) or call.spelling == await _stored(call):
         return []
-    if sent_as.startswith("application/apply-patch") and _unmanaged(obj) == _unmanaged(old):
-        return []  # an apply that changes nothing encodes nothing
     return [field_errors.invalid(name, obj.get(name), field_errors.IMMUTABLE)]
 
 

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from kubette.apimachinery import apply, field_errors, meta, status
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.schema import ANY, Schema
+from kubette.apimachinery.schema import ANY
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
@@ -47,13 +47,6 @@ def attributes(
     )
     attrs.request = admitted_request.of(call, operation, obj, attrs.options)
     return attrs
-
-
-def stored_schema(call: Call) -> Schema:
-    if call.resource.is_stored_version:
-        return call.resource.schema or ANY
-    stored = call.resource.stored
-    return call.core.resources.schemas.for_gvk(stored.group, stored.version, stored.kind) or ANY
 
 
 def settle_metadata(call: Call, obj: Object) -> None:
@@ -107,7 +100,16 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
     resource.strategy.default(obj)
     if resource.strategy.initial_status is not None and resource.kind.has_status():
         obj.pop("status", None)  # not the client's to give, so not the client's to own
-    apply.track_update(None, obj, options.manager, resource.stored.api_version, call.core.now(), stored_schema(call))
+    _track_as_served(call, None, obj, options.manager, call.core.now())
+
+
+def _track_as_served(call: Call, old: Object | None, new: Object, manager: str, time: str, subresource: str = "") -> None:
+    """A manager's fields are named as in the version that it wrote. Both objects are given in the stored version."""
+    resource = call.resource
+    old_served = None if old is None else resource.to_served(old)
+    new_served = resource.to_served(new)
+    apply.track_update(old_served, new_served, manager, resource.kind.api_version, time, resource.schema or ANY, subresource)
+    restore(new["metadata"], new_served["metadata"], "managedFields")
 
 
 def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
@@ -234,8 +236,7 @@ async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOp
     call.resource.strategy.prepare_for_update(mutated, old, subresource, call.context())
     if not tracked:
         _track_update(call, obj, mutated, old, options.manager, subresource)
-        if call.resource.codec is not None:
-            await other_versions.track_update(call, old, mutated)
+        await other_versions.track_update(call, old, mutated)
     respelt = await verbatim.errors(call, mutated, old) if call.resource.strategy.verbatim else []
     _validate_update(call, mutated, old, subresource, respelt)
     if not is_admitted:
@@ -248,7 +249,7 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
     if said is not mutated:
         call.resource.strategy.prepare_for_update(said, old, subresource, call.context())
     time = "" if subresource == "scale" else call.core.now()  # upstream loses it on the way from the Scale
-    apply.track_update(old, said, manager, call.resource.stored.api_version, time, stored_schema(call), subresource)
+    _track_as_served(call, old, said, manager, time, subresource)
     restore(mutated["metadata"], said["metadata"], "managedFields")
 
 

@@ -3,7 +3,6 @@
 from typing import Any
 
 from kubette.api import qos
-from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
@@ -49,6 +48,7 @@ class PodStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["spec"], None, context.features)
+        pod_defaults.default_pod_level_resources(obj["spec"])
         app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
         obj["status"]["qosClass"] = qos.qos_class(obj)
         if context.minor >= _GENERATION_SINCE_MINOR:
@@ -70,6 +70,9 @@ class PodStrategy(Strategy):
         if context is not None:
             feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
         _mend_grace_period(obj.get("spec") or {})
+        # A pod that an earlier kubette stored without these defaults must stay updatable.
+        if obj.get("spec", {}).get("resources") != old.get("spec", {}).get("resources"):
+            pod_defaults.default_pod_level_resources(obj.get("spec", {}))
         super().prepare_for_update(obj, old, subresource, context)
         generation = meta.generation(old)
         if generation:
@@ -84,19 +87,9 @@ class PodStrategy(Strategy):
             for container in added or []:
                 pod_defaults.default_container(container)
         elif subresource == "resize":
-            self._prepare_for_resize(obj, old)
+            obj["spec"] = pod_resize.resized_spec(obj["spec"], old["spec"], self.minor)
         if subresource in ("ephemeralcontainers", "resize"):
             restore(obj, old, "status")
-
-    def _prepare_for_resize(self, obj: Object, old: Object) -> None:
-        wanted = {one.get("name"): one for one in without_ephemeral(obj.get("spec") or {})}
-        spec = copy(old.get("spec") or {})
-        for container in without_ephemeral(spec):
-            new = wanted.get(container.get("name")) or {}
-            for name in ("resources", "resizePolicy"):
-                if name in new:
-                    container[name] = new[name]
-        obj["spec"] = spec
 
     def prepare_for_status_update(self, obj: Object, old: Object) -> None:
         super().prepare_for_status_update(obj, old)
@@ -112,6 +105,7 @@ class PodStrategy(Strategy):
         errors = spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
+        errors += container_validation.newer_restart_rules(spec, self.minor)
         errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 

@@ -1,39 +1,125 @@
-"""Pure: what `pods/resize` may change: CPU and memory of containers that run for good, within the pod's class of service."""
+"""Pure: what `pods/resize` may change: the CPU and memory of containers and of the pod, within the pod's QoS class."""
 
 from kubette.api import qos
 from kubette.apimachinery import meta
+from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
+from kubette.kube_apiserver.kinds.strategy import Object, restore
 
 _RESIZABLE = ("cpu", "memory")
 _SIDES = ("requests", "limits")
+_LISTS = ("containers", "initContainers")
 _INIT_CONTAINERS_SINCE_MINOR = 36
+_POD_LEVEL_SINCE_MINOR = 36
+_ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
+
+
+def resized_spec(wanted: Object, old: Object, minor: int) -> Object:
+    """Return the old spec with the resources of the wanted one. A request that names other containers is left as it is, for validation to refuse."""
+    if any(_names(wanted, name) != _names(old, name) for name in _LISTS):
+        return wanted
+    spec: Object = copy(old)
+    for name in _LISTS:
+        for container, new in zip(spec.get(name, ()), wanted.get(name, ()), strict=True):
+            restore(container, new, "resources")
+            restore(container, new, "resizePolicy")
+    if minor >= _POD_LEVEL_SINCE_MINOR:
+        restore(spec, wanted, "resources")
+    return spec
+
+
+def _names(spec: Object, list_name: str) -> list[str]:
+    return [container.get("name") for container in spec.get(list_name, ())]
 
 
 def validate(pod: Object, old: Object, minor: int) -> Errors:
+    # Upstream reports some of these errors under a path with an empty name.
+    nowhere = Field(pod).entry("")
     if "kubernetes.io/config.mirror" in meta.annotations(old):
-        # Upstream's path is one of an empty name.
-        return Field(pod).entry("").forbidden("static pods cannot be resized")
-    spec, errors = Field(pod)["spec"], []
+        return nowhere.forbidden("static pods cannot be resized")
+    if (old["spec"].get("os") or {}).get("name") == "windows":
+        return nowhere.forbidden("windows pods cannot be resized")
+    spec = Field(pod)["spec"]
+    errors: Errors = []
     if qos.qos_class({"spec": spec.value}) != qos.qos_class(old):
         errors += spec.showing(qos.qos_class(old)).invalid("Pod QOS Class may not change as a result of resizing")
-    for name in ("initContainers", "containers"):
-        for container, was in zip(spec[name], old["spec"].get(name, ()), strict=True):
-            wanted, before = container["resources"].otherwise({}), was.get("resources", {})
-            if name == "containers" or was.get("restartPolicy") == "Always" or minor >= _INIT_CONTAINERS_SINCE_MINOR:
-                errors += _removed(wanted, before)
-                if _fixed(wanted.value) != _fixed(before):
-                    errors += spec.forbidden("only cpu and memory resources are mutable")
-            elif wanted.value != before:
-                errors += spec.forbidden("resources for non-sidecar init containers are immutable")
+    if spec.value.get("resources") or old["spec"].get("resources"):
+        if minor < _POD_LEVEL_SINCE_MINOR:
+            return errors + nowhere.forbidden(_no_pod_level_resize(minor))
+        errors += _pod_level(spec, old["spec"].get("resources"))
+    if other_containers := _other_containers(spec, old["spec"]):
+        return errors + other_containers
+    for container, before in zip(spec["initContainers"], old["spec"].get("initContainers", ()), strict=True):
+        errors += _init_container(spec, container, before, minor)
+    for container, before in zip(spec["containers"], old["spec"]["containers"], strict=True):
+        errors += _container(container, before, spec.forbidden(_ONLY_CPU_AND_MEMORY))
     return errors
 
 
-def _removed(wanted: Field, before: Object) -> Errors:
-    shrunk = [side for side in _SIDES if before.get(side, {}).keys() - wanted.value.get(side, {}).keys()]
-    return [error for side in shrunk for error in wanted[side].forbidden(f"resource {side} cannot be removed")]
+def _no_pod_level_resize(minor: int) -> str:
+    if minor < _POD_LEVEL_SINCE_MINOR - 1:
+        return "pods with pod-level resources cannot be resized"
+    return "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled"
+
+
+def _pod_level(spec: Field, before: Object | None) -> Errors:
+    wanted = spec["resources"]
+    if not wanted.is_set:
+        return wanted.forbidden("pod-level resources cannot be removed")
+    errors = _removed(wanted, before or {}, "pod-level resource")
+    if _fixed(wanted.value) != _fixed(before or {}):
+        errors += spec.forbidden(f"{_ONLY_CPU_AND_MEMORY} at pod-level")
+    return errors
+
+
+def _other_containers(spec: Field, old: Object) -> Errors:
+    errors: Errors = []
+    for name in _LISTS:
+        old_names = _names(old, name)
+        if len(_names(spec.value, name)) != len(old_names):
+            errors += spec[name].forbidden(f"{name} may not be added or removed on resize")
+            continue
+        for container, old_name in zip(spec[name], old_names, strict=True):
+            if container["name"].value != old_name:
+                errors += container["name"].forbidden(f"{name} may not be renamed or reordered on resize")
+    return errors
+
+
+def _init_container(spec: Field, container: Field, before: Object, minor: int) -> Errors:
+    is_sidecar = before.get("restartPolicy") == "Always"
+    is_changed = container.value != before
+    if minor < _INIT_CONTAINERS_SINCE_MINOR:
+        if is_sidecar:
+            return _container(container, before, spec.forbidden(_ONLY_CPU_AND_MEMORY))
+        return spec.forbidden("resources for non-sidecar init containers are immutable") if is_changed else []
+    errors = _container(container, before, container.forbidden("only cpu and memory resources for init or sidecar containers are mutable"))
+    for policy in container["resizePolicy"]:
+        if is_changed and not is_sidecar and policy["restartPolicy"].value == "RestartContainer":
+            errors += container.forbidden("non-sidecar init containers with a resize policy of RestartContainer cannot be resized")
+    return errors
+
+
+def _container(container: Field, before: Object, if_more_changed: Errors) -> Errors:
+    wanted = container["resources"].otherwise({})
+    old_resources = before.get("resources", {})
+    errors = _removed(wanted, old_resources, "resource")
+    if _fixed(wanted.value) != _fixed(old_resources):
+        errors += if_more_changed
+    return errors
+
+
+def _removed(wanted: Field, before: Object, what: str) -> Errors:
+    errors: Errors = []
+    for side in _SIDES:
+        if before.get(side, {}).keys() - wanted.value.get(side, {}).keys():
+            errors += wanted[side].forbidden(f"{what} {side} cannot be removed")
+    return errors
 
 
 def _fixed(resources: Object) -> Object:
-    return resources | {side: {name: amount for name, amount in resources.get(side, {}).items() if name not in _RESIZABLE} for side in _SIDES}
+    """Return the part of the resources that no resize may change."""
+    fixed = dict(resources)
+    for side in _SIDES:
+        fixed[side] = {name: amount for name, amount in resources.get(side, {}).items() if name not in _RESIZABLE}
+    return fixed

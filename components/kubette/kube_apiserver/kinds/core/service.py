@@ -70,7 +70,7 @@ class ServiceStrategy(Strategy):
         return service_validation.service(obj)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        return service_validation.warnings(obj)
+        return service_validation.warnings(obj, self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]

@@ -3,6 +3,7 @@
 import ipaddress
 from typing import Any
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -45,19 +46,32 @@ def service(obj: Object) -> Errors:
     return errors + _load_balancer_class(spec["loadBalancerClass"], kind) + _traffic(spec, kind)
 
 
-def warnings(obj: Object) -> list[str]:
+def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
     spec = obj.get("spec") or {}
     texts: list[str] = []
     if _TOPOLOGY_HINTS in meta.annotations(obj):
         texts.append(f"annotation {_TOPOLOGY_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
     if spec.get("type") == "ClusterIP" and spec.get("clusterIP") == "None":
-        shown = (("loadBalancerIP", "loadBalancerIP"), ("externalIPs", "externalIPs"), ("sessionAffinity", "SessionAffinity"))
-        texts += [f"spec.{word} is ignored for headless services" for name, word in shown if spec.get(name)]
+        texts += _ignored_when_headless(spec, minor)
+    elif spec.get("externalIPs") and spec.get("type") != "ExternalName" and minor >= 36:
+        texts.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
     if spec.get("type") == "ExternalName" and spec.get("externalIPs"):
         texts.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if spec.get("type") != "ExternalName" and spec.get("externalName"):
         texts.append('spec.externalName is ignored when spec.type is not "ExternalName"')
+    if spec.get("trafficDistribution") == "PreferClose" and minor >= 35:
+        texts.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
     return texts
+
+
+def _ignored_when_headless(spec: Object, minor: int) -> list[str]:
+    if minor < 34:
+        return []
+    ignored = [name for name in ("loadBalancerIP", "externalIPs") if spec.get(name)]
+    # 1.34 also warns about the default, None.
+    if spec.get("sessionAffinity") != "None" or minor == 34:
+        ignored.append("SessionAffinity")
+    return [f"spec.{name} is ignored for headless services" for name in ignored]
 
 
 def _external_name(spec: Field) -> Errors:

@@ -34,6 +34,8 @@ _FOR_EPHEMERAL = frozenset(
     ]
 )
 _ALWAYS = "may not be set for init containers without restartPolicy=Always"
+_RESTART_ACTIONS = ("Restart", "RestartAllContainers")
+_RESTART_ALL_SINCE_MINOR = 36
 _RESTART_RULES_MAX = 20
 _EXIT_CODES_MAX = 255
 _SIGNALS_OF_WINDOWS = ("SIGKILL", "SIGTERM")
@@ -178,8 +180,8 @@ def _restart_policy(container: Object, path: str) -> Errors:
         errors.append(field_errors.too_many(where, len(rules), _RESTART_RULES_MAX))
     for index, rule in enumerate(rules):
         at, codes = child(where, index), rule.get("exitCodes")
-        if rule.get("action") != "Restart":
-            errors.append(field_errors.not_supported(child(at, "action"), rule.get("action") or "", ["Restart"]))
+        if rule.get("action") not in _RESTART_ACTIONS:
+            errors.append(field_errors.not_supported(child(at, "action"), rule.get("action") or "", _RESTART_ACTIONS))
         if codes is None:
             errors.append(field_errors.required(child(at, "exitCodes"), "must be specified"))
             continue
@@ -187,6 +189,23 @@ def _restart_policy(container: Object, path: str) -> Errors:
             errors.append(field_errors.not_supported(child(at, "exitCodes.operator"), codes.get("operator") or "", ("In", "NotIn")))
         if len(codes.get("values") or []) > _EXIT_CODES_MAX:
             errors.append(field_errors.too_many(child(at, "exitCodes.values"), len(codes["values"]), _EXIT_CODES_MAX))
+    return errors
+
+
+def newer_restart_rules(spec: Field, minor: int) -> Errors:
+    """Refuse the rules that came with RestartAllContainers in the releases before it."""
+    if minor >= _RESTART_ALL_SINCE_MINOR:
+        return []
+    errors: Errors = []
+    for name in ("containers", "initContainers"):
+        for container in spec[name]:
+            restart_rules = container["restartPolicyRules"]
+            if restart_rules and name == "initContainers" and container["restartPolicy"].value == "Always":
+                errors += restart_rules.forbidden("restartPolicyRules are not allowed for init containers with restart policy Always")
+                continue
+            for rule in restart_rules:
+                if rule["action"].value == "RestartAllContainers":
+                    errors += rule["action"].not_supported(["Restart"])
     return errors
 
 

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.api import pod_resources
 from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import quantity
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
@@ -47,6 +48,28 @@ def default_pod(pod: Object) -> None:
             requests = resources.setdefault("requests", {})
             for name, amount in limits.items():
                 requests.setdefault(name, amount)
+
+
+def default_pod_level_resources(spec: Object) -> None:
+    """A pod with limits of its own requests what its containers request together, or else its limits."""
+    resources = spec.get("resources")
+    if not resources:
+        return
+    containers_only = {**spec, "resources": None}
+    for name, amount in pod_resources.total(containers_only, "limits", with_overhead=False).items():
+        if name.startswith("hugepages-") and name not in resources.get("requests", {}):
+            resources.setdefault("limits", {}).setdefault(name, str(amount))
+    if not resources.get("limits"):
+        return
+    requests = resources.get("requests", {})
+    for name, amount in pod_resources.total(containers_only, "requests", with_overhead=False).items():
+        if name in ("cpu", "memory"):
+            requests.setdefault(name, str(amount))
+    for name, limit in resources["limits"].items():
+        if name in ("cpu", "memory") or name.startswith("hugepages-"):
+            requests.setdefault(name, limit)
+    if requests:
+        resources["requests"] = requests
 
 
 def image_tag(image: str) -> str:

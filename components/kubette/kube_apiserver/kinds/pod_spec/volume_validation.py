@@ -58,18 +58,16 @@ def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
             errors.append(field_errors.invalid(child(where, "name"), name, "must not already exist in volumeDevices"))
         if mount_path in device_paths:
             errors.append(field_errors.invalid(child(where, "mountPath"), mount_path, "must not already exist as a path in volumeDevices"))
-        errors += _mount_options(mount, container, known.get(name) or {}, where, child(path, "volumeMounts"))
+        errors += _mount_options(mount, container, where, child(path, "volumeMounts"))
     return errors + _devices(devices, found, known, child(path, "volumeDevices"))
 
 
-def _mount_options(mount: Object, container: Object, volume: Object, where: str, list_path: str) -> Errors:
+def _mount_options(mount: Object, container: Object, where: str, list_path: str) -> Errors:
     """Upstream does not say of which mount it speaks in some of these."""
     errors: Errors = []
     for name in ("subPath", "subPathExpr"):
         if not mount.get(name):
             continue
-        if volume.get("image") is not None:
-            errors.append(field_errors.invalid(child(where, name), mount[name], "not allowed in image volume sources"))
         if name == "subPathExpr" and mount.get("subPath"):
             errors.append(field_errors.invalid(child(where, name), mount[name], "subPathExpr and subPath are mutually exclusive"))
         errors += volume_sources.descending_path(mount[name], child(list_path, name))
