@@ -31,7 +31,6 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import PodWorkers
 from kubette.kubelet.pods.recorder import EventRecorder
-from kubette.kubelet.probes.measures import ProbeMeasures
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.kubelet.sources import static_pods
@@ -159,7 +158,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
     agent.measures = measures
     agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished)
-    agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.probed, ProbeMeasures(), node.addresses[0])
+    agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.probed, node_ip=node.addresses[0])
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
     may_reference = static_pods.may_reference(settings.features)

@@ -11,6 +11,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.probes import http_probe
 
 EXEC_TIMEOUT_S = 3600.0  # upstream's exec hooks have no timeout of their own; the grace period ends preStop
+HTTP_TIMEOUT_S = EXEC_TIMEOUT_S
 OUTPUT_BYTES_MAX = 1024
 
 
@@ -26,9 +27,11 @@ async def run(cri: CriClient, container_id: str, pod: pod_spec.Pod, container: d
     elif "httpGet" in handler:
         action = handler["httpGet"]
         try:
-            return await _get(http_probe.request_of(action, container, pod_ip, "lifecycle"))
-        except http_probe.ProbeError as error:
-            raise HookError(f"HTTP lifecycle hook ({action.get('path', '')}) {failed}: {error}") from error
+            async with asyncio.timeout(HTTP_TIMEOUT_S):
+                return await _get(http_probe.request_of(action, container, pod_ip, "lifecycle"))
+        except (http_probe.ProbeError, TimeoutError) as error:
+            cause = str(error) or "context deadline exceeded"
+            raise HookError(f"HTTP lifecycle hook ({action.get('path', '')}) {failed}: {cause}") from error
     elif "sleep" in handler:
         await asyncio.sleep(int(handler["sleep"].get("seconds") or 0))
     else:

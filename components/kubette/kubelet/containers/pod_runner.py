@@ -16,7 +16,7 @@ from typing import Any
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.cri import api_pb2
-from kubette.kubelet.containers import container_config, event_texts, lifecycle_hooks, network_files
+from kubette.kubelet.containers import container_config, container_stopper, event_texts, lifecycle_hooks, network_files
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.containers.container_config import BindMount, NodeFacts
 from kubette.kubelet.containers.container_stopper import ContainerStopper
@@ -35,6 +35,7 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
+MINIMUM_GRACE_S = container_stopper.MINIMUM_GRACE_S
 START_RETRY_S = 10.0  # upstream's backOffPeriod of a failed sync
 DEAD_ATTEMPTS_KEPT = 1  # for `kubectl logs --previous` (upstream's maximum-dead-containers-per-container)
 

@@ -172,6 +172,13 @@ class CriClient:
         status: api_pb2.ContainerStatus = answer.status
         return status
 
+    async def container_pid(self, container_id: str) -> int:
+        """Of its first process, where the runtime tells it as containerd does; else 0."""
+        with contextlib.suppress(CriError):
+            if details := await self.container_details(container_id):
+                return details.pid
+        return 0
+
     async def container_details(self, container_id: str) -> ContainerDetails | None:
         """None if the container is gone."""
         request = api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True)

@@ -28,7 +28,10 @@ def _empty() -> _OfPod:
 
 
 class ProbeMeasures:
-    def __init__(self) -> None:
+    """A `counter` of the caller's also gets every result, labelled by probe type, result, container, pod, namespace and uid."""
+
+    def __init__(self, counter: Counter | None = None) -> None:
+        self._counter = counter
         self._pods: dict[str, _OfPod] = {}
 
     def probed(self, pod: pod_spec.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
@@ -36,7 +39,10 @@ class ProbeMeasures:
         if uid not in self._pods:
             self._pods[uid] = _empty()
         where = (container, pod_spec.namespace(pod), pod_spec.name(pod))
-        self._pods[uid].results.inc(*where, uid, kind.value, "successful" if result is Result.SUCCESS else "failed")
+        label = "successful" if result is Result.SUCCESS else "failed"
+        self._pods[uid].results.inc(*where, uid, kind.value, label)
+        if self._counter is not None:
+            self._counter.inc(kind.value, label, container, pod_spec.name(pod), pod_spec.namespace(pod), uid)
         if result is Result.SUCCESS:
             self._pods[uid].durations.observe(seconds, *where, kind.value)
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.health_line import HealthLine
+from kubette.component_base.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.pod_actions import ProbeResults
@@ -27,6 +28,7 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 ATTEMPTS_MAX = 3  # upstream's maxProbeRetries: for errors of the probing itself
+OUTPUT_BYTES_MAX = handlers.OUTPUT_BYTES_MAX
 
 
 class Prober:
@@ -40,13 +42,13 @@ class Prober:
         clock: Clock,
         runtime_of: Callable[[str], PodRuntime | None],
         changed: Callable[[str], None],
-        measures: ProbeMeasures,
+        counter: Counter | None = None,
         node_ip: str = "127.0.0.1",
     ) -> None:
         self._scope, self._cri, self._recorder, self._clock = scope, cri, recorder, clock
         self._runtime_of = runtime_of
         self._changed = changed
-        self._measures = measures
+        self._measures = ProbeMeasures(counter)
         self._node_ip = node_ip
         self._workers: dict[tuple[str, str, Kind], _Worker] = {}
         self._tls = http_probe.unverified()

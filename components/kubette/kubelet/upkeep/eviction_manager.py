@@ -30,6 +30,7 @@ log = logs.logger(__name__)
 PERIOD_S = 10.0  # upstream's monitoringInterval
 CLEANUP_TIMEOUT_S = 30.0
 IMMEDIATE_GRACE_S = 1
+MEMORY = "memory.available"
 
 
 class EvictionManager:
@@ -44,8 +45,8 @@ class EvictionManager:
         node: NodeState,
         clock: Clock,
         volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]],
-        recorder: EventRecorder,
-        free_images: Callable[[], Awaitable[None]],
+        recorder: EventRecorder | None = None,
+        free_images: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         self._config = config
         self._agent = agent
@@ -53,7 +54,7 @@ class EvictionManager:
         self._node = node
         self._clock = clock
         self._volumes_of = volumes_of
-        self._recorder = recorder
+        self._recorder = recorder or EventRecorder(None, config.node_name)
         self._free_images = free_images
         self._usage = PodUsage(cri, config.pod_logs_dir, volumes_of)
         self._met_since: dict[eviction.Threshold, float] = {}
@@ -102,7 +103,7 @@ class EvictionManager:
         self._node.evicting.observe(evicting, now)
         due = [one for one in evicting if now - self._met_since[one] >= (one.grace_s or 0.0)]
         # Memory comes first, and then hard thresholds, which leave the pod no time.
-        return sorted(due, key=lambda one: (one.resource != "memory", one.grace_s is not None))
+        return sorted(due, key=lambda one: (one.signal != MEMORY, one.grace_s is not None))
 
     async def _relieve(self, due: list[eviction.Threshold]) -> list[Pod]:
         """Free the resource of the first threshold, and return the pod that was evicted for it, if one was."""
@@ -111,7 +112,7 @@ class EvictionManager:
         threshold = due[0]
         resource = threshold.resource
         self._recorder.node(WARNING, "EvictionThresholdMet", f"Attempting to reclaim {resource}")
-        if eviction.CONDITION_OF[threshold.signal] == "DiskPressure":
+        if eviction.CONDITION_OF[threshold.signal] == "DiskPressure" and self._free_images is not None:
             await self._free_images()
         signals = machine.signals(self._config.root_dir)
         if not eviction.thresholds_met([threshold], signals, [threshold]):

@@ -5,6 +5,8 @@ import errno
 import os
 from pathlib import Path
 
+MS_NOSUID = 0x2
+MS_NODEV = 0x4
 MNT_DETACH = 0x2
 
 
