@@ -17,9 +17,9 @@ pytestmark = pytest.mark.slow
 @pytest.mark.needs("kube-apiserver", "etcd")
 def test_both_servers_have_the_same_resources_and_print_the_same() -> None:
     report = subprocess.check_output([sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2"], text=True)
-    rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-7:])}
-    assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "status", "table"]
-    assert rows["resources"] == rows["table"] == ["100.00"] * 3, report
+    rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-8:])}
+    assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "status", "get", "table"]
+    assert rows["resources"] == rows["get"] == rows["table"] == ["100.00"] * 4, report
 
 
 @pytest.mark.needs("kube-apiserver")
@@ -29,6 +29,8 @@ def test_the_table_of_structs_is_that_of_upstreams_program(monkeypatch: pytest.M
 
     committed = (ROOT / "components/kubette/apimachinery/go_structs.json").read_text()
     assert struct_table.made_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), "scripts/judge-api --write-structs"
+    committed = (ROOT / "components/kubette/apimachinery/zero_values.json").read_text()
+    assert struct_table.zero_values_of(Path(*apiserver.real())).splitlines() == committed.splitlines(), "scripts/judge-api --write-structs"
 
 
 @pytest.mark.needs("etcd")

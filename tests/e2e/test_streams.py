@@ -1,7 +1,8 @@
-"""What happens to a process in a container when the input of exec or attach ends, or the client goes away."""
+"""Streams between a client and a container: exec and attach when their input ends or the client goes away, and the pod proxy."""
 
 import os
 import subprocess
+import urllib.request
 
 import pytest
 
@@ -49,3 +50,29 @@ def test_an_attach_ends_with_its_input_when_the_container_keeps_stdin_open(kubec
         line = f"{protocol}\n".encode()
         subprocess.run(command, env=environment(kubectl, protocol), input=line, timeout=30, check=True)
     eventually(lambda: kubectl("logs", "reader").split() == list(PROTOCOLS))
+
+
+ECHO_METHOD = """
+import http.server
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_OPTIONS(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(f"{self.command} {self.path}".encode())
+    do_POST = do_OPTIONS
+http.server.HTTPServer(("", 80), Handler).serve_forever()
+"""
+
+
+def test_the_pod_proxy_passes_any_method_on(kubectl: Kubectl) -> None:
+    echo = pod("echo", command=["python3", "-c", ECHO_METHOD], terminationGracePeriodSeconds=0)
+    echo["spec"]["containers"][0] |= {"image": "python", "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
+    kubectl.apply(echo)
+    kubectl.wait("condition=Ready", "pod/echo")
+    with kubectl.follow("proxy", "--port=0") as lines:
+        address = lines.until("Starting to serve on").split()[-1]
+        proxy = f"http://{address}/api/v1/namespaces/{kubectl.namespace}/pods/echo/proxy"
+        # Only GET and HEAD are redirected to the path with a slash.
+        for method, path, expected in (("OPTIONS", "/a", b"OPTIONS /a"), ("POST", "", b"POST /")):
+            with urllib.request.urlopen(urllib.request.Request(proxy + path, method=method)) as response:
+                assert response.read() == expected

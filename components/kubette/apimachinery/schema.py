@@ -37,6 +37,7 @@ _KEY_DEFAULTS: dict[str, dict[str, Any]] = {
     "ContainerPort": {"protocol": "TCP"},
     "ServicePort": {"protocol": "TCP"},
     "EndpointPort": {"protocol": "TCP"},
+    "LocalObjectReference": {"name": ""},
 }
 
 

@@ -53,7 +53,10 @@ def _element(item: Any, schema: Schema) -> str:
     of_item = schema.items or ANY
     keys: dict[str, Any] = {}
     for name in schema.list_map_keys:
-        value = item.get(name, of_item.key_defaults.get(name))
+        if name in item:  # An explicit null is a key too.
+            keys[name] = item[name]
+            continue
+        value = of_item.key_defaults.get(name)
         if value is None and name in of_item.required:
             below = of_item.property(name)
             value = 0 if below is not None and below.type == "integer" else ""

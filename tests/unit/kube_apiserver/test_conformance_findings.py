@@ -88,3 +88,9 @@ async def test_a_resize_cannot_add_a_container(api):
     await api("POST", f"{CORE}/pods", pod())
     got = await api("PATCH", f"{CORE}/pods/a/resize", {"spec": {"containers": [CONTAINER | {"name": "d"}]}}, content_type=STRATEGIC)
     assert "containers may not be added or removed on resize" in got.body["message"]
+
+
+async def test_null_is_a_key_of_a_list_in_an_apply(api):
+    account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a"}, "secrets": [{"name": None}], "imagePullSecrets": [{}]}
+    got = await api("PATCH", f"{CORE}/serviceaccounts/a", account, content_type="application/apply-patch+yaml", query={"fieldManager": "a"})
+    assert (got.status, got.body["secrets"], got.body["imagePullSecrets"]) == (201, [{}], [{}])

@@ -79,14 +79,14 @@ class AdmittedRequest:
             raise status.internal(str(error)) from None
         if self.body_kind is None:
             changed = await resource.convert(changed, self.call.resource.stored)
-            drop_zero_values(self.call, changed, before or {})
+            _drop_zero_values(self.call, changed, before or {})
             self.call.resource.strategy.default(changed)
             if self._always_has_status and self.call.resource.strategy.initial_status is not None:
                 changed.pop("status", None)
         return changed
 
 
-def drop_zero_values(call: Call, new: Object, old: Object) -> None:
+def _drop_zero_values(call: Call, new: Object, old: Object) -> None:
     """Take out of `new` what was added to `old` when it was shown. Both are in the stored version."""
     served = call.core.resources
     schema = None if call.resource.kind.is_custom else served.schemas.for_gvk(*call.resource.stored.gvk)

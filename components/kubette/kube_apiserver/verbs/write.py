@@ -8,9 +8,9 @@ keeps nothing.
 from collections.abc import Awaitable
 from typing import Any, TypeVar
 
-from kubette.apimachinery import apply, field_errors, meta, status
+from kubette.apimachinery import apply, field_errors, meta, status, zero_values
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.schema import ANY
+from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
@@ -47,6 +47,12 @@ def attributes(
     )
     attrs.request = admitted_request.of(call, operation, obj, attrs.options)
     return attrs
+
+
+def stored_schema(call: Call) -> Schema:
+    if call.resource.is_stored_version:
+        return call.resource.schema or ANY
+    return call.core.resources.schemas.for_gvk(*call.resource.stored.gvk) or ANY
 
 
 def settle_metadata(call: Call, obj: Object) -> None:
@@ -225,7 +231,8 @@ def prepare_update(
 
 async def _prepare_update(call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool) -> Object | Remove:
     check_update(call, obj, old)
-    admitted_request.drop_zero_values(call, obj, old)
+    if not call.resource.kind.is_custom:
+        zero_values.layout_of(stored_schema(call), call.resource.minor).drop_added(obj, old)
     call.resource.strategy.default(obj)
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
     is_admitted = subresource == "scale"  # as a Scale
