@@ -146,6 +146,16 @@ async def test_what_follows_a_refused_upgrade_does_not_ride_on_the_servers_ident
     writer.close()
 
 
+async def test_a_watch_of_tables_marks_the_end_of_its_initial_events_in_a_row(server):
+    headers = {"Authorization": f"Bearer {server.token}", "Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
+    query = "watch=1&sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan"
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False), headers=headers) as session:
+        async with session.get(f"{server.url}/api/v1/namespaces/default/secrets?{query}") as response:
+            event = json.loads(await response.content.readline())
+    assert event["type"] == "BOOKMARK"
+    assert event["object"]["rows"][0]["object"]["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}
+
+
 async def test_a_browser_watches_with_its_token_as_a_subprotocol(server: Server) -> None:
     token = base64.urlsafe_b64encode(server.token.encode()).decode().rstrip("=")
     offered = [f"base64url.bearer.authorization.k8s.io.{token}", "binary.k8s.io"]

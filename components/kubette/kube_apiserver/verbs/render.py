@@ -45,6 +45,20 @@ def table(call: Call, records: Sequence[Record], metadata: Object, with_columns:
     }
 
 
+def bookmark_table(call: Call, metadata: Object) -> Object:
+    """A bookmark is one blank row. Clients find the end of the initial events in the annotations of its object."""
+    version = f"meta.k8s.io/{call.form.version}"
+    columns, _ = call.resource.strategy.table([], call.core.clock.wall())
+    row = {"cells": [""] * len(columns), "object": partial_metadata({"metadata": metadata}, version)}
+    return {
+        "kind": "Table",
+        "apiVersion": version,
+        "metadata": {"resourceVersion": metadata["resourceVersion"]},
+        "columnDefinitions": None,
+        "rows": [row],
+    }
+
+
 def named(call: Call) -> tuple[str, str]:
     """The apiVersion and kind of each object of the answer, unless that is a Table."""
     if call.form.transform:

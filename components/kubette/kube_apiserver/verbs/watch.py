@@ -280,5 +280,5 @@ class Watcher:
     def _bookmark(self, revision: int, initial_events_end: bool = False) -> bytes:
         obj = watch.bookmark(*render.named(self._call), str(revision), initial_events_end=initial_events_end)
         if self._call.form.transform == "Table":
-            obj = {**obj, "kind": "Table", "apiVersion": f"meta.k8s.io/{self._call.form.version}", "columnDefinitions": None, "rows": []}
+            obj = render.bookmark_table(self._call, obj["metadata"])
         return self._plain(watch.BOOKMARK, obj)
