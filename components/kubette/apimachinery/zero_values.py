@@ -7,6 +7,7 @@ For a struct that is newer than that program, the schema's required fields stand
 """
 
 import functools
+import math
 from dataclasses import dataclass, field
 from importlib import resources
 from typing import Any
@@ -18,6 +19,7 @@ from kubette.apimachinery.schema import Schema
 Object = dict[str, Any]
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
+_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table is of 1.34.
 _ZERO_BY_TYPE: dict[str, Any] = {"string": "", "integer": 0, "boolean": False, "object": {}, "quantity": "0", "int-or-string": 0}
 
 
@@ -115,7 +117,8 @@ def _zeros(struct: str, schema: Schema, minor: int) -> Object:
         return {"creationTimestamp": None}
     listed = _table().get(struct)
     if listed is not None:
-        return {name: zero for name, zero in listed.items() if name in schema.properties}
+        written = [name for name in listed if name in schema.properties and minor < _OMITTED_SINCE.get(f"{struct}.{name}", math.inf)]
+        return {name: listed[name] for name in written}
     zeros = {}
     for name, child in schema.properties.items():
         if name in schema.required or name in ("metadata", "spec", "status"):
