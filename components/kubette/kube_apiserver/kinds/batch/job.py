@@ -2,16 +2,15 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, go_structs, meta, names, object_meta, timestamps
+from kubette.apimachinery import field_errors, meta, names, object_meta, timestamps
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
-from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.batch import indexes, job_status
+from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
@@ -121,7 +120,7 @@ class JobStrategy(Strategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]
         errors = _completions_transition(spec, before) + spec["selector"].same_as(before["selector"])
-        errors += _template_transition(spec["template"], before.value or {}, old)
+        errors += job_template.validate_change(spec["template"], old, self.minor)
         for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
             errors += spec[name].same_as(before[name])
         return errors
@@ -178,24 +177,6 @@ def _completions_transition(spec: Field, before: Field) -> Errors:
     if completions.value in (None, before["completions"].value, parallelism.value):
         return []
     return completions.invalid(f"can only be modified in tandem with {parallelism.path}")
-
-
-def _template_transition(template: Field, old_spec: Object, old: Object) -> Errors:
-    """A job's template is fixed, but for scheduling directives while it is suspended and has not started."""
-    new_template, old_template = copy(template.value or {}), old_spec.get("template") or {}
-    if old_spec.get("suspend") and not (old.get("status") or {}).get("startTime"):
-        new_pod, old_pod = new_template.setdefault("spec", {}), old_template.get("spec") or {}
-        for name in ("nodeSelector", "tolerations", "schedulingGates"):
-            restore(new_pod, old_pod, name)
-        # Of the affinities only that to nodes may change.
-        affinity = {name: value for name, value in (new_pod.get("affinity") or {}).items() if name != "nodeAffinity"}
-        if affinity == {name: value for name, value in (old_pod.get("affinity") or {}).items() if name != "nodeAffinity"}:
-            restore(new_pod, old_pod, "affinity")
-        restore(new_template.setdefault("metadata", {}), old_template.get("metadata") or {}, "labels")
-        restore(new_template["metadata"], old_template.get("metadata") or {}, "annotations")
-    if go_structs.same(new_template, old_template, "core.PodTemplateSpec"):
-        return []
-    return template.invalid(field_errors.IMMUTABLE)
 
 
 def job_spec(spec: Object, path: str) -> Errors:

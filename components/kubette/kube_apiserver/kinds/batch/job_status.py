@@ -17,6 +17,7 @@ Object = dict[str, Any]
 Errors = Iterator[FieldError]
 
 STRICT_SINCE_MINOR = 32  # JobManagedBy is on
+_IMMUTABLE_START_TIME_SINCE_MINOR = 36  # only the wording changed
 COMPLETE, FAILED, SUCCEEDING, FAILING = "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"
 
 
@@ -26,6 +27,7 @@ class _Change:
     new: Object
     old: Object
     path: str
+    minor: int
 
     def has(self, condition: str) -> bool:
         return _is_true(self.new, condition)
@@ -54,7 +56,7 @@ def _is_true(status: Object, condition: str) -> bool:
 
 def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
     status = Field(job)["status"]
-    change = _Change(old.get("spec") or {}, status.value or {}, old.get("status") or {}, status.path)
+    change = _Change(old.get("spec") or {}, status.value or {}, old.get("status") or {}, status.path, minor)
     errors = rules.counts("active", "succeeded", "failed", "ready", "terminating")(change.new, change.path)
     errors += rules.struct(uncountedTerminatedPods=_uncounted)(change.new, change.path)
     if minor >= STRICT_SINCE_MINOR:
@@ -147,7 +149,10 @@ def _no_way_back(change: _Change) -> Errors:
         yield change.invalid("completionTime", field_errors.IMMUTABLE)
     is_resumed = change.had("Suspended") and not change.has("Suspended")
     if "startTime" in old and change.touches("startTime") and not spec.get("suspend") and not is_resumed:
-        yield change.required("startTime", "startTime cannot be removed for unsuspended job")
+        if change.minor >= _IMMUTABLE_START_TIME_SINCE_MINOR:
+            yield change.invalid("startTime", "field is immutable for unsuspended job once set")
+        else:
+            yield change.required("startTime", "startTime cannot be removed for unsuspended job")
     if change.had(SUCCEEDING) and not change.has(SUCCEEDING):
         yield change.invalid("conditions", "cannot disable the SuccessCriteriaMet=True condition")
     if change.had(COMPLETE) and not change.had(SUCCEEDING) and change.has(SUCCEEDING):
