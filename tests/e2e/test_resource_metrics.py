@@ -25,3 +25,9 @@ def test_an_autoscaler_adds_a_pod_to_a_busy_one(kubectl: Kubectl) -> None:
     eventually(lambda: kubectl("top", "pods"), lambda text: re.search(r"busy-\S+ +[1-9]\d*m", text))
     kubectl("autoscale", "deployment", "busy", "--cpu=1m", "--max=2")
     kubectl("wait", "--for=jsonpath={.spec.replicas}=2", "deployment/busy", "--timeout=100s", timeout_s=110)
+
+
+def test_the_openapi_document_has_no_empty_list_that_go_would_drop(cluster):
+    document = eventually(lambda: cluster.kubectl("get", "--raw=/openapi/v3/apis/metrics.k8s.io/v1beta1"))
+    assert "/apis/metrics.k8s.io/v1beta1/nodes" in document
+    assert "[]" not in document

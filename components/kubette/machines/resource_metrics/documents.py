@@ -1,5 +1,6 @@
 """Pure: how the API of resource metrics describes itself, and its tables."""
 
+import re
 from typing import Any
 
 from kubette.apimachinery import quantity
@@ -38,7 +39,7 @@ def by_path() -> dict[str, Object]:
 
 
 def _paths(*, is_v3: bool) -> Object:
-    paths = {}
+    paths: Object = {}
     text = {"schema": {"type": "string"}} if is_v3 else {"type": "string"}
     for path in ("nodes", "nodes/{name}", "pods", "namespaces/{namespace}/pods", "namespaces/{namespace}/pods/{name}"):
         kind, is_one = KINDS["pods" if "pods" in path else "nodes"], path.endswith("}")
@@ -49,8 +50,10 @@ def _paths(*, is_v3: bool) -> Object:
                 "x-kubernetes-action": "get" if is_one else "list",
                 "x-kubernetes-group-version-kind": {"group": GROUP, "version": VERSION, "kind": kind},
             },
-            "parameters": [{"name": step[1:-1], "in": "path", "required": True, **text} for step in path.split("/") if step.startswith("{")],
         }
+        # Go leaves an empty list out, and a client that encodes the document again expects to get the same one.
+        if names := re.findall(r"\{(\w+)\}", path):
+            paths[f"{ROOT}/{path}"]["parameters"] = [{"name": name, "in": "path", "required": True, **text} for name in names]
     return paths
 
 
