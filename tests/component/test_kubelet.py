@@ -582,9 +582,31 @@ def test_what_the_node_cannot_give_a_pod_is_said(node: Node) -> None:
     eventually(lambda: node.events("n1", "NodeNotSchedulable"))
 
 
+def test_a_sync_probes_an_unready_container_at_once_and_its_end_is_counted(node: Node, tmp_path: Path) -> None:
+    probe = {"exec": {"command": ["test", "-e", f"{tmp_path}/ready"]}, "periodSeconds": 3600}
+    script = f"until test -e {tmp_path}/end; do sleep 0.05; done; exit 39"
+    node.create(pod("triggered", script, restartPolicy="Never", container={"readinessProbe": probe}))
+    eventually(lambda: node.events("triggered", "Unhealthy"))
+    (tmp_path / "ready").touch()
+    node.api("PATCH", f"{PODS}/triggered", {"metadata": {"labels": {"changed": "yes"}}})
+    wait_ready(node, "triggered")
+    (tmp_path / "end").touch()
+    wait_failed(node, "triggered")
+    assert 'kubelet_terminated_containers_total{container_type="container",exit_code="39",reason="Error"} 1\n' in node.ask("/metrics")[1]
+
+
+def test_another_boot_id_is_told_as_a_reboot(node: Node) -> None:
+    boot_id = node.api("GET", "/api/v1/nodes/n1")["status"]["nodeInfo"]["bootID"]
+    assert node.events("n1", "Rebooted") == []
+    node.api("PATCH", "/api/v1/nodes/n1/status", {"status": {"nodeInfo": {"bootID": "earlier"}}})
+    assert eventually(lambda: node.events("n1", "Rebooted")) == [f"Node n1 has been rebooted, boot id: {boot_id}"]
+
+
 def test_metrics_have_upstreams_names_and_labels(node: Node) -> None:
     node.create(pod("measured", "exec sleep 1000", container={"resources": {"limits": {"memory": "64Mi"}}}, annotations={"fake/disk-bytes": "5000"}))
     wait_ready(node, "measured")
+    for path in ("/runningpods", "/runningpods/", "/pods/"):
+        assert "measured" in [one["metadata"]["name"] for one in json.loads(node.ask(path)[1])["items"]]
     where = 'namespace="default",pod="measured"}'
     assert node.ask("/healthz?verbose")[1] == "[+]ping ok\n[+]log ok\n[+]syncloop ok\nhealthz check passed\n"
     expected = {

@@ -48,11 +48,21 @@ def own_limits(kubectl: Kubectl, name: str) -> list[str]:
     return kubectl.exec(name, script).split()
 
 
-def test_a_container_sees_its_own_cgroup_also_after_a_resize(kubectl: Kubectl) -> None:
+def pod_limits(cluster: Cluster, kubectl: Kubectl, name: str) -> list[str]:
+    """The same values of the pod's cgroup, as the node shows them."""
+    uid = kubectl.jsonpath("{.metadata.uid}", "pod", name).replace("-", ".")
+    version_1 = ("cpu.shares", "cpu.cfs_quota_us", "cpu.cfs_period_us", "memory.limit_in_bytes")
+    files = " ".join([*version_1, "cpu.weight", "cpu.max", "memory.max"])
+    search = f'find /sys/fs/cgroup -regex ".*pod{uid}[^/]*/$file" -exec cat {{}} +'
+    return cluster.typed("node01", f"for file in {files}; do {search} 2>/dev/null; done; true").split()
+
+
+def test_a_container_sees_its_own_cgroup_also_after_a_resize(cluster: Cluster, kubectl: Kubectl) -> None:
     is_version_2 = Path("/sys/fs/cgroup/cgroup.controllers").exists()
     kubectl.apply(pod("limited", "exec sleep 1000", {"memory": "256Mi", "cpu": "130m"}))
     kubectl.wait("condition=Ready", "pod/limited")
     assert own_limits(kubectl, "limited") == ["21" if is_version_2 else "133", "13000", "100000", str(256 << 20)]
+    assert pod_limits(cluster, kubectl, "limited") == own_limits(kubectl, "limited")
     refusal = kubectl.exec("limited", "mkdir /sys/fs/cgroup/$(ls /sys/fs/cgroup | grep -x memory)/mine 2>&1 || true")
     assert "Read-only file system" in refusal
     more = {"memory": "300Mi", "cpu": "250m"}
@@ -60,6 +70,7 @@ def test_a_container_sees_its_own_cgroup_also_after_a_resize(kubectl: Kubectl) -
     kubectl("patch", "pod", "limited", "--subresource=resize", "-p", json.dumps(patch))
     resized = ["35" if is_version_2 else "256", "25000", "100000", str(300 << 20)]
     eventually(lambda: own_limits(kubectl, "limited"), resized.__eq__)
+    eventually(lambda: pod_limits(cluster, kubectl, "limited"), resized.__eq__)
 
 
 @pytest.mark.needs("java")

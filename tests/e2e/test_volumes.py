@@ -1,5 +1,8 @@
 """Volumes that outlive pods: claims, local volumes, and pods that go where their data is."""
 
+import json
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -139,3 +142,74 @@ def test_a_stateful_set_has_storage_of_its_own(cluster: Cluster, kubectl: Kubect
     kubectl("delete", "pvc", "data-db-0")
     kubectl.wait("delete", *(f"pv/{name}" for name in volumes.values()))
     assert volumes["data-db-0"] not in cluster.on(node, "ls", "/var/local-path-provisioner")
+
+
+def pod_on_node01(name: str, volumes: list[Object], **container: Any) -> Object:
+    main = {"name": "main", "image": "busybox", "command": ["sleep", "1000"], **container}
+    spec = {"nodeName": "node01", "terminationGracePeriodSeconds": 1, "containers": [main], "volumes": volumes}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+
+
+def test_host_paths_that_are_missing_below_usr_are_created_and_shared(cluster: Cluster, kubectl: Kubectl) -> None:
+    volumes = [
+        {"name": "directory", "hostPath": {"path": "/usr/no-such/directory", "type": "DirectoryOrCreate"}},
+        {"name": "file", "hostPath": {"path": "/usr/no-such/directory/file", "type": "FileOrCreate"}},
+    ]
+    mounts = [{"name": "directory", "mountPath": "/directory"}, {"name": "file", "mountPath": "/file"}]
+    kubectl.apply(pod_on_node01("missing", volumes, volumeMounts=mounts))
+    kubectl.wait("condition=Ready", "pod/missing")
+    assert kubectl.exec("missing", "echo shared > /file; cat /directory/file") == "shared\n"
+    assert cluster.on("node01", "cat", "/var/lib/kubette/host-paths/usr/no-such/directory/file") == "shared\n"
+
+
+@pytest.fixture
+def disks(cluster: Cluster) -> Iterator[list[str]]:
+    """Two empty loop devices on node01."""
+    if not Path("/dev/loop-control").exists():
+        pytest.skip("this host has no loop devices")
+    attach = "file=$(mktemp) && truncate -s 20M $file && losetup --find --show $file && rm $file"
+    devices: list[str] = []
+    try:
+        for _ in range(2):
+            device = cluster.typed("node01", attach).strip()
+            devices.append(device)
+        yield devices
+    finally:
+        for device in devices:
+            cluster.on("node01", "losetup", "--detach", device)
+
+
+@pytest.mark.root
+def test_a_disk_is_formatted_once_or_passed_on_as_a_device(cluster: Cluster, kubectl: Kubectl, storage_class: str, disks: list[str]) -> None:
+    kubectl("patch", "storageclass", storage_class, "--patch", '{"allowVolumeExpansion": true}')
+    for name, mode, device in (("files", "Filesystem", disks[0]), ("raw", "Block", disks[1])):
+        volume = local_volume(f"disk-{name}", "node01", storage_class)
+        volume["metadata"]["labels"] = {"test": storage_class}
+        volume["spec"] |= {"volumeMode": mode, "local": {"path": device}, "mountOptions": ["noatime"]}
+        wanted = claim(name, storage_class)
+        wanted["spec"] |= {"volumeMode": mode, "volumeName": f"disk-{name}"}
+        kubectl.apply(volume, wanted)
+
+    def start(name: str, *, read_only: bool) -> None:
+        volumes = [{"name": one, "persistentVolumeClaim": {"claimName": one, "readOnly": read_only}} for one in ("files", "raw")]
+        mounts = [{"name": "files", "mountPath": "/files"}]
+        devices = [{"name": "raw", "devicePath": "/mnt/raw"}]
+        kubectl.apply(pod_on_node01(name, volumes, volumeMounts=mounts, volumeDevices=devices))
+        kubectl.wait("condition=Ready", f"pod/{name}")
+
+    start("writer", read_only=False)
+    mounted = kubectl.exec("writer", "echo kept > /files/note; echo bytes > /mnt/raw; grep ' /files ' /proc/mounts")
+    assert mounted.startswith(f"{disks[0]} /files ext4 rw,noatime")
+
+    larger = {"spec": {"capacity": {"storage": "2Gi"}}}
+    kubectl("patch", "pv", "disk-raw", "--patch", json.dumps(larger))
+    kubectl("label", "pod", "writer", "sync=now")
+    kubectl.wait("jsonpath={.status.capacity.storage}=2Gi", "pvc/raw")
+
+    kubectl("delete", "pod", "writer")
+    assert disks[0] + " " not in cluster.on("node01", "cat", "/proc/mounts")
+    start("reader", read_only=True)
+    assert kubectl.exec("reader", "cat /files/note; head -c 6 /mnt/raw").split() == ["kept", "bytes"]
+    if json.loads(cluster.on("node01", "crictl", "info"))["info"]["config"]["enforcedLimits"]:
+        assert "Operation not permitted" in kubectl.run("exec", "reader", "--", "sh", "-c", "echo more > /mnt/raw").stderr
+    kubectl("delete", "pod", "reader")

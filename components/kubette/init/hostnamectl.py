@@ -14,7 +14,7 @@ from pathlib import Path
 
 from kubette.component_base import hostname
 from kubette.init import unit_file
-from kubette.stdx import files, saved_text
+from kubette.stdx import boot_id, files, saved_text
 
 _STATIC, _INFO = Path("/etc/hostname"), Path("/etc/machine-info")
 _CHASSIS = ("desktop", "laptop", "convertible", "server", "tablet", "handset", "watch", "embedded", "vm", "container")
@@ -174,7 +174,7 @@ def _status(which: set[str], form: str) -> int:
         ("Deployment", info.get("DEPLOYMENT", "")),
         ("Location", info.get("LOCATION", "")),
         ("Machine ID", _read(Path("/etc/machine-id")).strip()),
-        ("Boot ID", _read(Path("/proc/sys/kernel/random/boot_id")).strip().replace("-", "")),
+        ("Boot ID", boot_id.read().replace("-", "")),
         ("Virtualization", "container-other"),
         ("Operating System", release.get("PRETTY_NAME", "")),
         ("Kernel", f"Linux {os.uname().release}"),

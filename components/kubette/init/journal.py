@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.init.journal_text import Filter, Record, decode
+from kubette.stdx import boot_id as machine_boot
 from kubette.stdx.clock import Clock
 
 DIRECTORY = "/var/log/journal"
@@ -25,7 +26,7 @@ class Journal:
 
     def __init__(self, directory: str, clock: Clock, hostname: str) -> None:
         self.directory = Path(directory)
-        self.boot_id = uuid.uuid4().hex
+        self.boot_id = machine_boot.read((machine_boot.OF_MACHINE,)).replace("-", "") or uuid.uuid4().hex
         self.hostname = hostname
         self.lost = 0
         self._clock = clock

@@ -14,7 +14,7 @@ from pathlib import Path
 from kubette.init import builtin_units, service_spec, timer_spec, unit_file
 from kubette.init.service_spec import ServiceSpec, UnitSpec
 from kubette.init.timer_spec import TimerSpec
-from kubette.stdx import saved_text
+from kubette.stdx import boot_id, saved_text
 
 CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")  # of `systemctl set-property`, and with --runtime
 SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system")
@@ -213,7 +213,7 @@ def specifiers(name: str) -> dict[str, str]:
         "v": uname.release,
         "a": {"x86_64": "x86-64", "aarch64": "arm64"}.get(uname.machine, uname.machine),
         "m": read_id("/etc/machine-id"),
-        "b": read_id("/proc/sys/kernel/random/boot_id").replace("-", ""),
+        "b": boot_id.read().replace("-", ""),
         "t": "/run",
         "S": "/var/lib",
         "C": "/var/cache",

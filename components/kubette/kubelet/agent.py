@@ -292,6 +292,7 @@ class Agent:
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
         status = self._set_status(pod, runtime)
+        self.prober.trigger_readiness(uid)
         pod = self._allocations.applied(pod)
         if pod_spec.is_finished(status):
             return SyncOutcome(is_terminal=True)

@@ -105,7 +105,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
 
     # The parts refer to each other through `agent`, which is complete before anything runs.
     objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
-    volumes = VolumeManager(settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics)
+    volumes = VolumeManager(settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics, recorder)
     inputs = ContainerInputs(settings, objects, services, recorder, node)
     limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
     images = ImageManager(cri, recorder, clock, release, settings.pulls_max, limit, lambda pod, name: objects.of_pod(pod, "secrets", name))
@@ -157,7 +157,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     )
     agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
     agent.measures = measures
-    agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished)
+    agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished, measures.terminated_containers)
     agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.probed, node_ip=node.addresses[0])
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)

@@ -4,6 +4,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterator
 
+from kubette.component_base import version
 from kubette.component_base.metrics import DEFAULT_BUCKETS, Registry
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -76,6 +77,11 @@ class Measures:
         )
         self.container_errors = registry.counter(
             "kubelet_started_containers_errors_total", "[ALPHA] Cumulative number of errors when starting containers", ("code", "container_type")
+        )
+        self.terminated_containers = (registry if version.major_minor() >= (1, 36) else Registry()).counter(
+            "kubelet_terminated_containers_total",
+            "[ALPHA] Cumulative number of container terminations.",
+            ("container_type", "exit_code", "reason"),
         )
         self.rejections = registry.counter(
             "kubelet_admission_rejections_total", "[ALPHA] Cumulative number pod admission rejections by the Kubelet.", ("reason",)

@@ -16,7 +16,7 @@ from kubette.component_base import interpreter, shipped_files
 from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
-from kubette.stdx import clock, files, host_paths
+from kubette.stdx import boot_id, clock, files, host_paths
 
 SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES
 IMAGE_STORE = "var/lib/kubette/images"
@@ -59,6 +59,8 @@ COPIED_FROM_ETC = (
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
+LOOP_DEVICES = 64
+DISK_GROUP = 6
 TMPFS_SIZE = "25%"  # of memory: a machine's /tmp or /run cannot take it all
 
 # The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use for.
@@ -216,6 +218,7 @@ def _unit_files(root: Path, units: Path) -> None:
 def _fresh_directories(root: Path) -> None:
     namespaces.mount("tmpfs", root / "run", "tmpfs", MS_NOSUID | MS_NODEV, f"mode=755,size={TMPFS_SIZE}")
     namespaces.mount("tmpfs", root / "tmp", "tmpfs", MS_NOSUID | MS_NODEV, f"mode=1777,size={TMPFS_SIZE}")
+    files.write_atomic(root / boot_id.OF_MACHINE.lstrip("/"), f"{uuid.uuid4()}\n", 0o444)
     (root / "run/lock").mkdir(mode=0o1777)
     namespaces.mount("proc", root / "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     try:
@@ -247,6 +250,7 @@ def _devices(root: Path) -> None:
         # Upstream's kubelet and node agents in privileged pods read the kernel's log.
         with contextlib.suppress(PermissionError):  # The host is a container without CAP_MKNOD.
             os.mknod(dev / "kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
+            _loop_devices(dev)
     (dev / "pts").mkdir()
     try:
         namespaces.mount("devpts", dev / "pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620,gid=5")
@@ -259,6 +263,21 @@ def _devices(root: Path) -> None:
     links = {"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "/proc/self/fd/0", "stdout": "/proc/self/fd/1", "stderr": "/proc/self/fd/2"}
     for name, target in links.items():
         (dev / name).symlink_to(target)
+
+
+def _loop_devices(dev: Path) -> None:
+    """Let the machine use the host's loop devices, which are the only disks that it can have."""
+    if not Path("/dev/loop-control").exists():
+        return
+    os.mknod(dev / "loop-control", stat.S_IFCHR | 0o600, os.makedev(10, 237))
+    partitions = Path("/sys/module/loop/parameters/max_part")
+    minors_each = 1 + int(partitions.read_text()) if partitions.exists() else 1
+    # The kernel adds loop devices on demand, but it creates their nodes only in the host's /dev.
+    for number in range(LOOP_DEVICES):
+        node = dev / f"loop{number}"
+        os.mknod(node, stat.S_IFBLK, os.makedev(7, number * minors_each))
+        os.chown(node, 0, DISK_GROUP)
+        node.chmod(0o660)
 
 
 def _protect_host() -> None:

@@ -6,8 +6,7 @@ Accounting does not depend on them (`stats`).
 from kubette.cri import api_pb2
 from kubette.stdx import control_groups
 
-# A stand-in is a Python, however little the program needs that it plays.
-STAND_IN_BYTES_MIN = 48 << 20
+STAND_IN_BYTES_MIN = control_groups.STAND_IN_BYTES_MIN
 
 
 def group(parent: str, container_id: str) -> str:

@@ -5,6 +5,7 @@ it ended, init knows and tells by events; so the runtime may be killed and resta
 """
 
 import asyncio
+import dataclasses
 import json
 import os
 import re
@@ -158,6 +159,7 @@ class Containers:
             "error_file": str(bundle / "error_file"),
             "etc": self._sandboxes.etc_files(sandbox),
             "sources": self._volume_sources(container),
+            "devices": [dataclasses.asdict(device_access.find(device)) for device in container.config.devices],
         }
         content = self._content(container.config, image)
         return launch_spec.container(container.config, image.entry, image.tag, self._sandboxes.hostname(sandbox), namespaces, places, content)
@@ -229,8 +231,9 @@ class Containers:
         directories = self._cgroups.make_in_all_hierarchies(group)
         self._cgroups.make(group, cgroups.limits(resources, bool(spec["programs"])))
         spec["cgroups"] = [str(directory) for directory in directories]
+        granted = [device_access.Granted(**device) for device in spec.get("devices", ())]
         # A user namespace cannot create devices. Elsewhere only the device rules make CAP_MKNOD harmless.
-        if not spec["privileged"] and id_maps.is_whole() and not device_access.maybe_restrict(directories):
+        if not spec["privileged"] and id_maps.is_whole() and not device_access.maybe_restrict(directories, granted):
             process = spec["process"]
             process["capabilities"] = [name for name in process["capabilities"] if name != "MKNOD"]
 

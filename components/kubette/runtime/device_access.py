@@ -1,20 +1,38 @@
 """Which devices a container may open (runc's default device rules).
 
 Every container has CAP_MKNOD by default. The device cgroup makes that harmless: a container that is not
-privileged can create any device node, but it can open only the devices listed here.
+privileged can create any device node, but it can open only the devices listed here and those
+that its configuration grants it.
 """
 
 import ctypes
 import os
+import stat
 import struct
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+
+from kubette.cri import api_pb2
+from kubette.runtime.errors import CriError
 
 
 @dataclass(frozen=True, slots=True)
 class CharacterDevice:
     major: int
     minor: int | None  # None matches every minor number.
+
+
+@dataclass(frozen=True, slots=True)
+class Granted:
+    """A device of the machine that a container gets at the path `target`."""
+
+    source: str
+    target: str
+    kind: str  # "b" or "c"
+    major: int
+    minor: int
+    permissions: str  # Some of the letters r, w and m.
 
 
 ALLOWED = (
@@ -37,6 +55,8 @@ _PROG_TYPE_CGROUP_DEVICE = 15
 _ATTACH_CGROUP_DEVICE = 6
 _ALLOW_MULTI = 2
 _ACCESS_MKNOD = 1
+_ACCESS_BITS = {"m": _ACCESS_MKNOD, "r": 2, "w": 4}
+_TYPE_BLOCK = 1
 _TYPE_CHARACTER = 2
 _LOAD_WORD = 0x61
 _AND = 0x57
@@ -46,35 +66,58 @@ _JUMP_IF_DIFFERENT = 0x55
 _EXIT = 0x95
 
 
-def maybe_restrict(directories: list[Path]) -> bool:
+def find(device: api_pb2.Device) -> Granted:
+    """Look up a device that a container asks for. Raises CriError."""
+    failure = f'failed to generate container spec: device "{device.host_path}"'
+    source = os.path.realpath(device.host_path)
+    try:
+        status = os.stat(source)
+    except OSError as error:
+        raise CriError("UNKNOWN", f"{failure}: {os.strerror(error.errno or 0).lower()}") from error
+    if not stat.S_ISBLK(status.st_mode) and not stat.S_ISCHR(status.st_mode):
+        raise CriError("UNKNOWN", f"{failure}: not a device node")
+    if not device.permissions or not set(device.permissions) <= _ACCESS_BITS.keys():
+        raise CriError("UNKNOWN", f'{failure}: the permissions "{device.permissions}" are not made of r, w and m')
+    return Granted(
+        source=source,
+        target=device.container_path or device.host_path,
+        kind="b" if stat.S_ISBLK(status.st_mode) else "c",
+        major=os.major(status.st_rdev),
+        minor=os.minor(status.st_rdev),
+        permissions="".join(sorted(set(device.permissions))),
+    )
+
+
+def maybe_restrict(directories: list[Path], granted: Sequence[Granted] = ()) -> bool:
     """Apply the rules to a container's cgroup, given by its directories. Return whether they hold."""
     try:
         for directory in directories:
             if (directory / "devices.deny").exists():
-                _write_rules(directory)
+                _write_rules(directory, granted)
                 return True
             if (directory / "cgroup.controllers").exists():
-                _attach_filter(directory)
+                _attach_filter(directory, granted)
                 return True
     except OSError:
         return False  # The kernel lacks the feature, or it is not ours to use.
     return False
 
 
-def _write_rules(directory: Path) -> None:
+def _write_rules(directory: Path, granted: Sequence[Granted]) -> None:
     """cgroup v1 takes the rules as text."""
     (directory / "devices.deny").write_text("a")
     rules = ["b *:* m", "c *:* m"]
     for device in ALLOWED:
         minor = "*" if device.minor is None else device.minor
         rules.append(f"c {device.major}:{minor} rwm")
+    rules += [f"{one.kind} {one.major}:{one.minor} {one.permissions}" for one in granted]
     for rule in rules:
         (directory / "devices.allow").write_text(rule)
 
 
-def _attach_filter(directory: Path) -> None:
+def _attach_filter(directory: Path, granted: Sequence[Granted]) -> None:
     """cgroup v2 takes the rules as a BPF program."""
-    instructions = _filter()
+    instructions = _filter(granted)
     code = ctypes.create_string_buffer(b"".join(instructions))
     licence = ctypes.create_string_buffer(b"")
     addresses = (ctypes.addressof(code), ctypes.addressof(licence))
@@ -89,7 +132,7 @@ def _attach_filter(directory: Path) -> None:
         os.close(program)
 
 
-def _filter() -> list[bytes]:
+def _filter(granted: Sequence[Granted]) -> list[bytes]:
     """Register 1 points to the request: the access and the type in one word, the major, the minor."""
     kind, access, major, minor = range(2, 6)
     allow = [_instruction(_MOVE, 0, value=1), _instruction(_EXIT, 0)]
@@ -107,6 +150,12 @@ def _filter() -> list[bytes]:
         if device.minor is not None:
             wanted[minor] = device.minor
         program += _only_if(wanted, allow)
+    for one in granted:
+        its_type = _TYPE_BLOCK if one.kind == "b" else _TYPE_CHARACTER
+        permitted = sum(_ACCESS_BITS[letter] for letter in one.permissions)
+        for asked in range(permitted + 1):
+            if asked & ~permitted == 0:
+                program += _only_if({kind: its_type, major: one.major, minor: one.minor, access: asked}, allow)
     return [*program, _instruction(_MOVE, 0, value=0), _instruction(_EXIT, 0)]
 
 

@@ -108,6 +108,23 @@ def _mount_dev(dev: str, privileged: bool, has_terminal: bool) -> None:
         _bind_file(os.ttyname(0), f"{dev}/console")
 
 
+def add_device(source: str, target: str) -> None:
+    """Give the container a node for one of the machine's devices, with the same owner and mode."""
+    directory = os.path.dirname(target)
+    os.makedirs(directory, exist_ok=True)
+    if os.path.lexists(target):
+        # What is there may belong to a volume, so it is covered and not replaced.
+        syscalls.bind(source, target)
+    elif os.statvfs(directory).f_flag & os.ST_NODEV:
+        _bind_file(source, target)
+    else:
+        _copy_device(source, target)
+    wanted = os.stat(source)
+    made = os.stat(target)
+    if (made.st_uid, made.st_gid) != (wanted.st_uid, wanted.st_gid):
+        os.chown(target, wanted.st_uid, wanted.st_gid)
+
+
 def _devices_of_machine() -> list[str]:
     """The device nodes below the machine's /dev, without those that each container has for itself."""
     found = []

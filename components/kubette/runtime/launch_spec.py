@@ -150,8 +150,8 @@ def check_supported(config: api_pb2.ContainerConfig) -> None:
     if context.HasField("run_as_group") and not (context.HasField("run_as_user") or context.run_as_username):
         raise CriError("INVALID_ARGUMENT", "run as user is required when run as group is specified")
     check_user_namespace(context.namespace_options)
-    if config.devices or config.CDI_devices:
-        raise CriError("UNKNOWN", "devices are not supported by this runtime")
+    if config.CDI_devices:
+        raise CriError("UNKNOWN", "CDI devices are not supported by this runtime")
 
 
 def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
@@ -231,7 +231,7 @@ def container(
     """A container's specification.
 
     `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc,
-    and `sources`: what the runtime has found out about each volume, by its path in the container.
+    `devices`, and `sources`: what the runtime has found out about each volume, by its path in the container.
     """
     context = config.linux.security_context
     mounts = [_mount(m) for m in config.mounts]
@@ -253,6 +253,7 @@ def container(
         "masked": [] if context.privileged else list(context.masked_paths) or MASKED_PATHS,
         "readonly_paths": [] if context.privileged else list(context.readonly_paths) or READONLY_PATHS,
         "mounts": mounts,
+        "devices": places.get("devices", []),
         "root": {
             "layer": places["layer"],
             "fallback_layer": places["fallback_layer"],

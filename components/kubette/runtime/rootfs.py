@@ -26,6 +26,7 @@ SHARED_ETC = (
     "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "mime.types",
     "terminfo", "protocols", "services", f"python{sys.version_info.major}.{sys.version_info.minor}",
 )  # fmt: skip
+DEVICES = kernel_mounts.DEVICES
 
 
 def _make_target(root: str, path: str, source: str) -> str:
@@ -251,6 +252,8 @@ def build(spec: dict[str, Any]) -> None:
             mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}")
     kernel_mounts.mount_all(root, spec)
     _volumes(root, mounts, shared)
+    for device in spec.get("devices", ()):
+        kernel_mounts.add_device(device["source"], inside(root, device["target"]))
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:
         with contextlib.suppress(OSError):  # entering it will say what is wrong

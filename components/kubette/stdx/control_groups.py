@@ -13,6 +13,8 @@ from pathlib import Path
 
 MOUNT_POINT = Path("/sys/fs/cgroup")
 CONTROLLERS = {"cpu": "cpu", "memory": "memory", "pids": "pids", "io": "blkio"}  # with their names in version 1
+# A stand-in is a Python, however little the program needs that it plays.
+STAND_IN_BYTES_MIN = 48 << 20
 CPU_PERIOD_US = 100_000
 _MEMORY_AND_SWAP = "memory.memsw.limit_in_bytes"
 _HOSTS_NAMESPACE = 0xEFFFFFFB  # PROC_CGROUP_INIT_INO

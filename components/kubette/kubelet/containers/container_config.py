@@ -69,6 +69,7 @@ class BindMount:
     propagation: str = "None"
     recursive_read_only: bool = False
     image_volume: str = ""  # The name of an image volume. `host_path` is then the path inside the image.
+    is_device: bool = False  # The container gets a device node instead of a mount.
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,6 +237,10 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
     for key, value in inputs.environment.items():
         config.envs.add(key=key, value=value.encode(errors="surrogateescape"))
     for mount in inputs.mounts:
+        if mount.is_device:
+            permissions = "r" if mount.read_only else "mrw"
+            config.devices.add(container_path=mount.container_path, host_path=mount.host_path, permissions=permissions)
+            continue
         if mount.image_volume:
             image = inputs.volume_images[mount.image_volume]
             config.mounts.add(container_path=mount.container_path, image=image, image_sub_path=mount.host_path, readonly=True)

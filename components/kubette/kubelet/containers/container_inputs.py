@@ -112,9 +112,13 @@ class ContainerInputs:
         paths = self.volume_paths.get(uid, {})
         read_only = {volume["name"] for volume in pod["spec"].get("volumes") or () if persistent.is_read_only(volume)}
         mounts = []
-        if devices := container.get("volumeDevices"):
-            text = f'cannot map block volume "{devices[0]["name"]}" into container "{container["name"]}": this runtime has no devices for containers'
-            raise StartError("CreateContainerConfigError", text)
+        for device in container.get("volumeDevices") or []:
+            name = device["name"]
+            if not device["devicePath"].startswith("/"):
+                raise StartError("CreateContainerConfigError", f"error DevicePath `{device['devicePath']}` must be an absolute path")
+            if name not in paths:
+                raise StartError("CreateContainerConfigError", f'cannot find volume "{name}" to pass into container "{container["name"]}"')
+            mounts.append(BindMount(str(paths[name]), device["devicePath"], name in read_only, is_device=True))
         images = {volume["name"] for volume in pod["spec"].get("volumes") or () if "image" in volume}
         for mount in container.get("volumeMounts") or []:
             sub_path = environment.sub_path(mount, variables)

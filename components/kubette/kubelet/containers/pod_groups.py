@@ -1,18 +1,24 @@
 """A control group for each pod, in which the runtime makes those of its containers (upstream's pod container manager).
 
-It holds what is said of the pod as a whole: `podPidsLimit`, and the requests and limits of a pod that has `spec.resources`.
-Other pods have no limits beyond their containers' and the usual weight. The processors are the host's, shared by all machines,
-and a pod that asks for nothing would stand still whenever the host is busy.
+It has the pod's total requests and limits, and `podPidsLimit`. The cgroups of the classes Burstable and BestEffort
+weigh as much as their pods request together (upstream's QoS container manager).
 """
 
 import dataclasses
+import posixpath
 
+from kubette.api import qos
+from kubette.apimachinery import quantity
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.decisions import admission, quality_of_service, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx import control_groups
+
+# Upstream's least weight is 2. A machine has only a share of the host's processors, and with that
+# weight kube-proxy, which requests nothing, would stand still whenever the host is busy.
+CLASS_SHARES_MIN = 102
 
 
 class PodGroups:
@@ -22,6 +28,7 @@ class PodGroups:
         self._tree, self._node, self._pids_max, self._measures = tree, node, max(pids_max, 0), measures
         self._is_used = bool(tree.controllers and node.cgroup_driver)
         self._made: dict[str, control_groups.Limits] = {}
+        self._class_members: dict[str, dict[str, int]] = {}  # Requested millicores, by the class's cgroup and then by pod.
 
     def _path(self, pod: Pod) -> str:
         return control_groups.path_of(container_config.cgroup_parent(pod, self._node.cgroup_driver, self._node.cgroup_root))
@@ -29,15 +36,13 @@ class PodGroups:
     def _limits(self, pod: Pod) -> control_groups.Limits:
         period_us = int(self._node.cpu_quota_period_s * 1_000_000)
         limits = control_groups.Limits(cpu_period_us=period_us or control_groups.CPU_PERIOD_US, tasks=self._pids_max)
-        if not pod["spec"].get("resources"):
-            return limits
         given = resize.pod_limits(pod)
         milli_cpu = given["cpu"].milli_value if "cpu" in given and period_us else 0
         return dataclasses.replace(
             limits,
             cpu_shares=quality_of_service.cpu_shares(admission.requests_of(pod).get("cpu", 0)),
             cpu_quota_us=quality_of_service.cpu_quota_us(milli_cpu, period_us),
-            memory_bytes=given["memory"].value if "memory" in given else 0,
+            memory_bytes=given["memory"].value if "memory" in given and not _may_outgrow_limits(pod) else 0,
         )
 
     def ensure(self, pod: Pod) -> None:
@@ -57,12 +62,39 @@ class PodGroups:
             with self._measures.managing_groups("update" if uid in self._made else "create"):
                 self._tree.make(self._path(pod), limits)
             self._made[uid] = limits
+            self._weigh_class(pod)
+
+    def _weigh_class(self, pod: Pod) -> None:
+        """Give the cgroup of the pod's class its weight, now that the pod has come, changed or gone."""
+        if qos.qos_class(pod) == qos.GUARANTEED:
+            return
+        uid = pod_spec.uid(pod)
+        group = posixpath.dirname(self._path(pod))
+        members = self._class_members.setdefault(group, {})
+        if uid in self._made:
+            members[uid] = admission.requests_of(pod).get("cpu", 0)
+        else:
+            members.pop(uid, None)
+        shares = max(quality_of_service.cpu_shares(sum(members.values())), CLASS_SHARES_MIN)
+        self._tree.make(group, control_groups.Limits(cpu_shares=shares))
 
     def remove(self, pod: Pod) -> None:
         self._made.pop(pod_spec.uid(pod), None)
         if self._is_used:
             with self._measures.managing_groups("destroy"):
                 self._tree.remove(self._path(pod))
+            self._weigh_class(pod)
+
+
+def _may_outgrow_limits(pod: Pod) -> bool:
+    """Whether the runtime may raise a container's memory limit for a stand-in, so that the sum would be too low."""
+    if "memory" in ((pod["spec"].get("resources") or {}).get("limits") or {}):
+        return False
+    for container in [*pod_spec.init_containers(pod), *pod_spec.containers(pod)]:
+        limit = resize.effective(pod, container["name"])["limits"].get("memory", "0")
+        if quantity.parse(limit).value < control_groups.STAND_IN_BYTES_MIN:
+            return True
+    return False
 
 
 def _wider(one: int, other: int) -> int:

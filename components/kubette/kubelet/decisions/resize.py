@@ -185,7 +185,8 @@ def pod_limits(pod: Pod) -> pod_resources.Amounts:
     names = [container["name"] for container in (*pod_spec.init_containers(pod), *pod_spec.containers(pod))]
     declared = set(RESIZABLE)
     for name in names:
-        declared &= effective(pod, name)["limits"].keys()
+        limits = _amounts(effective(pod, name), "limits")
+        declared &= {resource for resource, amount in limits.items() if amount.milli_value}
     return {resource: amount for resource, amount in pod_resources.total(pod["spec"], "limits").items() if resource in declared}
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.node.node_status import Machine
+from kubette.stdx import boot_id
 
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 
@@ -77,7 +78,7 @@ def read(root_dir: str) -> Machine:
         machine_id=machine_id,
         # A namespace has no firmware of its own: its machine id stands for the board's.
         system_uuid=machine_id,
-        boot_id=_read("/proc/sys/kernel/random/boot_id"),
+        boot_id=boot_id.read(),
         kernel_version=uname.release,
         os_image=release.get("PRETTY_NAME", "Linux").strip('"'),
         architecture=_ARCHITECTURES.get(uname.machine, uname.machine),

@@ -13,7 +13,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.node import node_status
-from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.status.status_patch import normalized
 from kubette.stdx.clock import Clock
 
@@ -31,6 +31,7 @@ class NodeReporter:
         self.lease_period_s = config.lease_duration_s * 0.25
         self._reported_at = float("-inf")
         self._told: dict[str, str] = {}
+        self._has_told_reboot = False
         self._lease: Object | None = None
 
     async def register(self, facts: Callable[[], node_status.Facts]) -> None:
@@ -80,6 +81,7 @@ class NodeReporter:
             shown = await self._client.get(resources.NODES, "", self._config.node_name)
         old = shown.get("status") or {}
         new = node_status.compute_status(facts, old, self._clock.wall())
+        self._tell_reboot(old, new["nodeInfo"]["bootID"])
         own = {name: old.get(name) for name in new}
         changed = normalized(node_status.without_heartbeats(own)) != normalized(node_status.without_heartbeats(new))
         if not changed and now - self._reported_at < self._config.status_report_s:
@@ -88,6 +90,12 @@ class NodeReporter:
         await self._client.patch(resources.NODES, "", self._config.node_name, patch, PatchType.STRATEGIC, "status")
         self._reported_at = now
         self._tell(new["conditions"])
+
+    def _tell_reboot(self, old: Object, boot_id: str) -> None:
+        before = (old.get("nodeInfo") or {}).get("bootID")
+        if before and before != boot_id and not self._has_told_reboot:
+            self._has_told_reboot = True
+            self._recorder.node(WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}")
 
     def _tell(self, conditions: list[Object]) -> None:
         for condition in conditions:

@@ -27,6 +27,10 @@ class EventRecorder:
             reference["resourceVersion"] = metadata["resourceVersion"]
         self._sink.event(reference, type, reason, message, annotations, field_path=pod_spec.field_path(pod, container) if container else "")
 
+    def claim(self, claim: dict[str, Any], type: str, reason: str, message: str) -> None:
+        if self._sink is not None:
+            self._sink.event({**claim, "kind": "PersistentVolumeClaim", "apiVersion": "v1"}, type, reason, message)
+
     def node(self, type: str, reason: str, message: str) -> None:
         if self._sink is not None:
             self._sink.event({"kind": "Node", "name": self._node_name, "uid": self._node_name}, type, reason, message)

@@ -74,6 +74,13 @@ class Prober:
             if pod_uid == uid:
                 worker.poked.set()
 
+    def trigger_readiness(self, uid: str) -> None:
+        """Probe the pod's unready containers now, without waiting for the rest of the period."""
+        for (pod_uid, _, kind), worker in self._workers.items():
+            if pod_uid == uid and kind is Kind.READINESS and worker.state and worker.state.result is not Result.SUCCESS:
+                worker.is_triggered = True
+                worker.poked.set()
+
     def stop_liveness(self, uid: str) -> None:
         """A terminating pod is no longer killed by its probes; readiness goes on until the end."""
         self._remove([k for k in self._workers if k[0] == uid and k[2] is not Kind.READINESS])
@@ -135,14 +142,17 @@ class Prober:
             if not worker.state.due(running_s, worker.spec) or not self._startup_done(uid, name, kind, container.id):
                 await worker.poked.wait()
                 continue
+            worker.is_triggered = False
             await self._probe_once(uid, worker, container)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(began + period_s - self._clock.monotonic()):
-                    await self._wait_replaced(uid, worker)
+                    await self._wait_interrupted(uid, worker)
 
-    async def _wait_replaced(self, uid: str, worker: "_Worker") -> None:
-        """Wait until the probed container no longer runs. Its successor must not have to wait for the rest of the period."""
+    async def _wait_interrupted(self, uid: str, worker: "_Worker") -> None:
+        """Wait for a trigger, or until the container no longer runs. Its successor must not wait for the rest of the period."""
         while (container := self._running(uid, worker.container["name"])) and container.id == worker.container_id:
+            if worker.is_triggered and worker.state and worker.state.result is not Result.SUCCESS:
+                return
             worker.poked.clear()
             await worker.poked.wait()
 
@@ -233,7 +243,7 @@ class Prober:
 class _Worker:
     """One probe of one container name; the container behind it changes."""
 
-    __slots__ = ("container", "container_id", "kind", "line", "pod", "poked", "seen_at", "spec", "state", "task")
+    __slots__ = ("container", "container_id", "is_triggered", "kind", "line", "pod", "poked", "seen_at", "spec", "state", "task")
 
     def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
         self.kind, self.spec = kind, spec
@@ -241,6 +251,7 @@ class _Worker:
         self.container: dict[str, Any] = {}
         self.container_id = ""
         self.seen_at = 0.0
+        self.is_triggered = False
         self.state: ProbeState | None = None
         self.poked = asyncio.Event()
         self.line = HealthLine()

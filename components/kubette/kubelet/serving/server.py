@@ -41,6 +41,7 @@ Object = dict[str, Any]
 METRICS_TYPE = "text/plain; version=0.0.4"
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RUNTIME_METRICS_TIMEOUT_S = 2.0
+_ENDINGS = ("", "/")  # Upstream's router ignores a slash at the end of these paths.
 SANDBOX_IMAGE = "registry.k8s.io/pause:3.10"
 STREAMS_MAX = 512  # logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
 NOTIFIED_STREAMS_MAX = 16  # beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
@@ -59,9 +60,10 @@ class KubeletServer:
     def install(self, app: web.Application, read_only: bool = False) -> None:
         """Add the routes; with `read_only` those of the port that asks nobody who he is."""
         routes = app.router
-        routes.add_get("/pods", self.list_pods)
-        routes.add_get("/runningpods/", self.list_running_pods)
-        routes.add_get("/stats/summary", self.summary)
+        for slash in _ENDINGS:
+            routes.add_get(f"/pods{slash}", self.list_pods)
+            routes.add_get(f"/runningpods{slash}", self.list_running_pods)
+            routes.add_get(f"/stats/summary{slash}", self.summary)
         routes.add_get("/metrics", self.metrics)
         routes.add_get("/metrics/resource", self.resource_metrics)
         routes.add_get("/metrics/cadvisor", self.cadvisor_metrics)

@@ -15,6 +15,7 @@ from kubette.client import resources
 from kubette.client.rest import Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
+from kubette.component_base.metrics import Counter
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
@@ -29,13 +30,21 @@ RETRY_S = 1.0
 RECONCILE_S = 10.0  # upstream's syncPeriod of the status manager
 CONCURRENT_WRITES = 8
 LAST_WRITES_S = 3.0
+_CONTAINER_TYPES = {
+    "initContainerStatuses": "init_container",
+    "containerStatuses": "container",
+    "ephemeralContainerStatuses": "ephemeral_container",
+}
 
 
 class StatusManager:
     """`may_delete(uid)` answers whether nothing of the pod is left on the node."""
 
-    def __init__(self, client: Client | None, pods: PodManager, clock: Clock, may_delete: Callable[[str], bool]) -> None:
+    def __init__(
+        self, client: Client | None, pods: PodManager, clock: Clock, may_delete: Callable[[str], bool], terminations: Counter | None = None
+    ) -> None:
         self._client, self._pods, self._clock, self._may_delete = client, pods, clock, may_delete
+        self._terminations = terminations
         self._statuses: dict[str, Object] = {}
         self._dirty: dict[str, None] = {}
         self._busy: set[str] = set()
@@ -52,8 +61,19 @@ class StatusManager:
         uid = pod_spec.uid(pod)
         if self._statuses.get(uid) == status:
             return
+        self._count_terminations(self._statuses.get(uid) or pod.get("status") or {}, status)
         self._statuses[uid] = status
         self.mark(uid)
+
+    def _count_terminations(self, old: Object, new: Object) -> None:
+        if self._terminations is None:
+            return
+        for field, container_type in _CONTAINER_TYPES.items():
+            counted = {one["name"] for one in old.get(field) or () if (one.get("state") or {}).get("terminated")}
+            for entry in new.get(field) or ():
+                ended = (entry.get("state") or {}).get("terminated")
+                if ended and entry["name"] not in counted:
+                    self._terminations.inc(container_type, str(ended.get("exitCode", 0)), ended.get("reason", ""))
 
     def mark(self, uid: str) -> None:
         """Look again at what the server shows of this pod."""

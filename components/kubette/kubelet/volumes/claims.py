@@ -6,8 +6,8 @@ from kubette.api.volumes import not_made_for
 from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
-from kubette.client.rest import Client
-from kubette.kubelet.volumes.payloads import UnprocessedError
+from kubette.client.rest import FAILURES, Client, PatchType
+from kubette.kubelet.volumes.payloads import UnprocessedError, VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 
 Object = dict[str, Any]
@@ -42,3 +42,13 @@ class ClaimReader:
                 f"error processing PVC {key}: failed to fetch PV {volume} from API server: pv's claimRef does not point to this claim"
             )
         return Claimed(claim, found)
+
+    async def patch_status(self, claim: Object, status: Object) -> Object:
+        """Merge `status` into the claim unless it has changed meanwhile, and return the result. Raises VolumeError."""
+        assert self._client is not None, "the claim was read from an API server"
+        patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}
+        name = meta.name(claim)
+        try:
+            return await self._client.patch(resources.PERSISTENTVOLUMECLAIMS, meta.namespace(claim), name, patch, PatchType.MERGE, "status")
+        except FAILURES as error:
+            raise VolumeError(f'failed to patch PVC "{name}": {error}') from error

@@ -5,6 +5,7 @@ Setting up is idempotent: it runs at every sync, which is also how a changed Con
 
 import asyncio
 import contextlib
+import itertools
 import os
 import shutil
 import stat
@@ -19,14 +20,18 @@ from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import atomic_writer, empty_dir, host_path, mounts, nested, ownership, payloads, persistent, stats, usage
 from kubette.kubelet.volumes.claims import ClaimReader
+from kubette.kubelet.volumes.expansion import Expander
+from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.kubelet.volumes.stats import Usage
 from kubette.kubelet.volumes.tokens import TokenManager
+from kubette.stdx import id_maps
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Object = dict[str, Any]
@@ -50,9 +55,13 @@ class VolumeManager:
         claims: ClaimReader,
         node: NodeState,
         registry: Registry,
+        recorder: EventRecorder | None = None,
     ) -> None:
         self._root = Path(root_dir) / "pods"
         self._tokens, self._object_of, self._claims, self._node = tokens, object_of, claims, node
+        self._recorder = recorder or EventRecorder(None, "")
+        self._local = LocalVolumes(root_dir)
+        self._expander = Expander(claims, self._recorder, self._local.grow)
         # The claims that each pod has begun to use, with the volume's folder: by pod, then by the volume's name in it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
@@ -123,16 +132,48 @@ class VolumeManager:
     async def _mount_claimed(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
         node, labels = self._node.name, self._node.labels()
         persistent.check(pod, str(volume["name"]), held, labels, node)
-        path = host_path.prepare(persistent.host_path(held))
-        if "local" in held.volume["spec"]:
-            if not path.exists():
-                raise VolumeError(f'path "{path}" does not exist', "MountVolume.NewMounter initialization failed")
-            group = self._group(pod)
-            if is_new and group is not None and not persistent.is_read_only(volume):
-                # Once a pod, as it may take long; a hostPath is left as it is, like upstream's.
-                policy = (pod["spec"].get("securityContext") or {}).get("fsGroupChangePolicy") or "Always"
-                await asyncio.to_thread(ownership.give_tree, path, group, policy)
+        if not held.is_local:
+            return host_path.prepare(persistent.host_path(held))
+        uid = pod_spec.uid(pod)
+        is_read_only = persistent.is_read_only(volume)
+        if held.is_block:
+            path = await asyncio.to_thread(self._local.map_device, uid, held)
+            if is_new:
+                text = f'MapVolume.MapPodDevice succeeded for volume "{held.name}" volumeMapPath "{path.parent}"'
+                self._recorder.pod(pod, NORMAL, "SuccessfulMountVolume", text)
+        else:
+            path = await asyncio.to_thread(self._local.mount, uid, held, is_read_only=is_read_only)
+            if is_new and not is_read_only:
+                await self._give_to_pod(pod, held, path)
+        await self._expand(pod, held, is_new=is_new, is_read_only=is_read_only)
         return path
+
+    async def _give_to_pod(self, pod: Object, held: Claimed, path: Path) -> None:
+        """Apply the pod's fsGroup, unless that would take the files from another pod that uses them."""
+        group = self._group(pod)
+        if group is None:
+            return
+        if not self._is_in_use(held):
+            policy = pod["spec"]["securityContext"].get("fsGroupChangePolicy") or "Always"
+            await asyncio.to_thread(ownership.give_tree, path, group, policy)
+        elif (current := path.stat().st_gid) != id_maps.nearest(group, "gid_map"):
+            text = f"The requested fsGroup is {group}, but the volume {held.name} has GID {current}."
+            self._recorder.pod(pod, WARNING, "AlreadyMountedVolume", f"{text} The volume may not be shareable.")
+
+    def _is_in_use(self, held: Claimed) -> bool:
+        uses = itertools.chain.from_iterable(of_pod.values() for of_pod in self._in_use.values())
+        return any(other.name == held.name for other, _ in uses)
+
+    async def _expand(self, pod: Object, held: Claimed, *, is_new: bool, is_read_only: bool) -> None:
+        """A failure keeps a new pod from starting. A pod that has the volume already is only told of it."""
+        try:
+            await self._expander.expand(pod, held, is_read_only=is_read_only)
+        except VolumeError as error:
+            if is_new:
+                error.stage = "MountVolume.Setup failed while expanding volume"
+                raise
+            error.stage = "NodeExpandVolume.NodeExpandVolume failed"
+            self._recorder.pod(pod, WARNING, "VolumeResizeFailed", error.described(held.name))
 
     @staticmethod
     def _group(pod: Object) -> int | None:
@@ -177,7 +218,7 @@ class VolumeManager:
             with contextlib.suppress(OSError):
                 if kind in PLUGIN:
                     found[name] = usage.of_folder(self._path(pod, kind, name))
-                elif name in in_use and "local" in in_use[name][0].volume["spec"]:
+                elif name in in_use and _is_measured(in_use[name][0]):
                     found[name] = usage.of_file_system(in_use[name][1])
         return found
 
@@ -200,7 +241,7 @@ class VolumeManager:
         """Of the claimed volumes that upstream can measure: `local` ones. Each is asked once, however many pods use it."""
         found = {}
         for held, path in (one for pod in self._in_use.values() for one in pod.values()):
-            if "local" in held.volume["spec"] and held.name not in found:
+            if _is_measured(held) and held.name not in found:
                 with contextlib.suppress(OSError):
                     found[held.name] = (held, usage.of_file_system(path))
         return stats.metrics(found.values())
@@ -215,6 +256,7 @@ class VolumeManager:
         self._tokens.forget(uid)
 
     def _remove(self, directory: Path) -> None:
+        self._local.release(directory.name)
         volumes = directory / "volumes"
         if volumes.exists():
             for plugin in volumes.iterdir():
@@ -229,3 +271,7 @@ class VolumeManager:
             return sorted(os.listdir(self._root))
         except FileNotFoundError:
             return []
+
+
+def _is_measured(held: Claimed) -> bool:
+    return held.is_local and not held.is_block

@@ -26,6 +26,15 @@ class Claimed:
     def name(self) -> str:
         return meta.name(self.volume)
 
+    @property
+    def is_local(self) -> bool:
+        return "local" in self.volume["spec"]
+
+    @property
+    def is_block(self) -> bool:
+        """Whether pods get it as a raw device."""
+        return bool(self.volume["spec"].get("volumeMode") == "Block")
+
 
 def is_read_only(volume: Object) -> bool:
     """Whether no container may write to this volume of a pod, whatever its mount says."""
@@ -39,11 +48,12 @@ def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node
         for field, wanted in (("volumeMounts", "Filesystem"), ("volumeDevices", "Block")):
             if mode != wanted and any(one["name"] == name for one in container.get(field) or ()):
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
-    if mode == "Block":
-        raise VolumeError("block volumes cannot be mapped: a machine has no block devices")
+    if held.is_block and not held.is_local:
+        raise VolumeError("only local volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed")
     required = (held.volume["spec"].get("nodeAffinity") or {}).get("required")
     if required and not any(node_selectors.term_matches(term, labels, node) for term in required.get("nodeSelectorTerms") or ()):
-        raise VolumeError("no matching NodeSelectorTerms", "MountVolume.NodeAffinity check failed")
+        operation = "MapVolume" if held.is_block else "MountVolume"
+        raise VolumeError("no matching NodeSelectorTerms", f"{operation}.NodeAffinity check failed")
 
 
 def host_path(held: Claimed) -> Object:

@@ -1,0 +1,94 @@
+"""The node's part in expanding a `local` volume (operationexecutor's NodeExpander).
+
+Someone enlarges the device and the PersistentVolume. The kubelet then grows the file system, and
+writes the new capacity into the status of the claim.
+"""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from kubette.apimachinery import quantity, timestamps
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
+from kubette.kubelet.volumes.claims import ClaimReader
+from kubette.kubelet.volumes.file_systems import ToolError
+from kubette.kubelet.volumes.payloads import VolumeError
+from kubette.kubelet.volumes.persistent import Claimed
+from kubette.stdx.clock import SYSTEM_CLOCK
+
+Object = dict[str, Any]
+
+_RESIZE_CONDITIONS = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
+
+
+def _storage(owner: Object, field: str) -> str:
+    return str((owner.get(field) or {}).get("storage") or "")
+
+
+def compute_size(held: Claimed) -> str:
+    """The size to which the node has to expand the volume now, or an empty string."""
+    status = held.claim["status"]
+    capacity = _storage(held.volume["spec"], "capacity")
+    if quantity.parse(capacity or "0") <= quantity.parse(_storage(status, "capacity") or "0"):
+        return ""
+    state = _storage(status, "allocatedResourceStatuses")
+    allocated = _storage(status, "allocatedResources")
+    if not state and not allocated:
+        return capacity
+    # A resizer that records its progress says when it is the node's turn.
+    return allocated or capacity if state in ("NodeResizePending", "NodeResizeInProgress") else ""
+
+
+def _conditions_except(claim: Object, *types: str) -> list[Object]:
+    return [one for one in claim["status"].get("conditions") or () if one["type"] not in types]
+
+
+class Expander:
+    """`grow` enlarges the file system of a volume. It blocks, and raises ToolError."""
+
+    def __init__(self, claims: ClaimReader, recorder: EventRecorder, grow: Callable[[Claimed], None]) -> None:
+        self._claims = claims
+        self._recorder = recorder
+        self._grow = grow
+
+    async def expand(self, pod: Object, held: Claimed, *, is_read_only: bool) -> None:
+        """Expand the volume if that is due. Raises VolumeError."""
+        size = compute_size(held)
+        if not size:
+            return
+        if is_read_only:
+            self._tell(pod, held, WARNING, "FileSystemResizeFailed", "failed", "requested read-only file system")
+            return
+        claim = held.claim
+        is_tracked = bool(_storage(claim["status"], "allocatedResourceStatuses"))
+        if is_tracked:
+            in_progress = {"allocatedResourceStatuses": {"storage": "NodeResizeInProgress"}}
+            claim = await self._claims.patch_status(claim, in_progress)
+        try:
+            await asyncio.to_thread(self._grow, held)
+        except ToolError as error:
+            if is_tracked:
+                await self._record_failure(claim, error)
+            raise VolumeError(str(error)) from error
+        self._tell(pod, held, NORMAL, "FileSystemResizeSuccessful", "succeeded", pod["spec"]["nodeName"])
+        finished = {
+            "capacity": {"storage": size},
+            "allocatedResourceStatuses": None,
+            "conditions": _conditions_except(claim, *_RESIZE_CONDITIONS) or None,
+        }
+        await self._claims.patch_status(claim, finished)
+
+    async def _record_failure(self, claim: Object, error: ToolError) -> None:
+        condition = {
+            "type": "NodeResizeError",
+            "status": "True",
+            "lastTransitionTime": timestamps.format_time(SYSTEM_CLOCK.wall()),
+            "message": f"failed to expand pvc with {error}",
+        }
+        conditions = [*_conditions_except(claim, "NodeResizeError"), condition]
+        await self._claims.patch_status(claim, {"conditions": conditions})
+
+    def _tell(self, pod: Object, held: Claimed, severity: str, reason: str, outcome: str, detail: str) -> None:
+        text = f'MountVolume.NodeExpandVolume {outcome} for volume "{held.name}" {detail}'
+        self._recorder.pod(pod, severity, reason, text)
+        self._recorder.claim(held.claim, severity, reason, text)
