@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import itertools
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +25,9 @@ from kubette.client.rest import Client
 from kubette.component_base import metrics, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_controller_manager import app, config, controllers
+from kubette.kube_scheduler import app as scheduler_app
+from kubette.kube_scheduler import config as scheduler_config
+from kubette.kube_scheduler.metrics import Metrics as SchedulerMetrics
 from kubette.stdx.tasks import Scope
 
 Object = dict[str, Any]
@@ -39,10 +42,26 @@ class Cluster:
     def __init__(self, client: Client, scope: Scope) -> None:
         self.client = client
         self.metrics = metrics.Registry()
+        self.writes: list[str] = []  # the method and the path of each request that is not a GET
         self._scope = scope
+        self._controllers: asyncio.Task[None] | None = None
         self._caches: dict[Resource, Informer] = {}
         self._changed = asyncio.Event()
         self._hosts = itertools.count(1)
+
+    async def start_controllers(self, *names: str, flags: Sequence[str] = ()) -> None:
+        """Run these controllers in place of those that ran before, as a restarted controller manager would."""
+        if self._controllers is not None:
+            self._controllers.cancel()
+            await asyncio.wait([self._controllers])
+        self.metrics = metrics.Registry()
+        options = config.flag_set().parse(flags)
+        features = FeatureGates(version.git_version())
+        self._controllers = self._scope.start(app.run_controllers(options, controllers.selected(names), self.client, self.metrics, features))
+
+    def start_scheduler(self) -> None:
+        settings = scheduler_config.load(scheduler_config.flag_set().parse([]))
+        self._scope.start(scheduler_app.schedule(self.client, settings, SchedulerMetrics(metrics.Registry())))
 
     def all(self, resource: Resource) -> list[Object]:
         """Return the objects by name. The first call for a resource starts its watch."""
@@ -89,25 +108,29 @@ class Cluster:
 
 
 def _namespace(resource: Resource) -> str:
-    return "" if resource is resources.NODES else NAMESPACE
+    return NAMESPACE if resource.namespaced else ""
 
 
 @contextlib.asynccontextmanager
-async def running(directory: Path, *names: str) -> AsyncIterator[Cluster]:
+async def running(directory: Path, *names: str, flags: Sequence[str] = ()) -> AsyncIterator[Cluster]:
     """Run the controllers of these names, as `--controllers` takes them."""
     async with contextlib.AsyncExitStack() as stack:
         api = await stack.enter_async_context(api_in_process.serving(directory))
-        runner = web.ServerRunner(web.Server(api.app.server.handle, handler_cancellation=True), shutdown_timeout=0.1)
+
+        async def handle(request: web.BaseRequest) -> web.StreamResponse:
+            if request.method != "GET":
+                cluster.writes.append(f"{request.method} {request.path}")
+            return await api.app.server.handle(request)
+
+        runner = web.ServerRunner(web.Server(handle, handler_cancellation=True), shutdown_timeout=0.1)
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
         await web.TCPSite(runner, "127.0.0.1", 0).start()
         address = f"http://127.0.0.1:{runner.addresses[0][1]}"
         client = await stack.enter_async_context(Client(ClientConfig(address, token=api_in_process.TOKEN)))
         scope = await stack.enter_async_context(Scope())
-        options = config.flag_set().parse([])
-        features = FeatureGates(version.git_version())
         cluster = Cluster(client, scope)
-        scope.start(app.run_controllers(options, controllers.selected(names), client, cluster.metrics, features))
+        await cluster.start_controllers(*names, flags=flags)
         try:
             yield cluster
         finally:

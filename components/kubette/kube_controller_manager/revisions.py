@@ -12,6 +12,11 @@ Object = dict[str, Any]
 HASH_LABEL = "controller-revision-hash"
 STATEFUL_HASH_LABEL = "controller.kubernetes.io/hash"  # on the revisions of a StatefulSet, but not on its pods
 
+# Maps of the user's own strings, in which an empty value means something.
+_STRING_MAPS = frozenset({"labels", "annotations", "nodeSelector", "matchLabels", "volumeAttributes", "options"})
+# Besides null, "" and [], these are the values that the API server writes for unset fields of a pod template.
+_ZEROS: Object = {"metadata": {}, "resources": {}, "preference": {}, "divisor": "0", "seconds": 0}
+
 
 def canonical(data: Any) -> Any:
     """As upstream's controllers write it. They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods."""
@@ -23,6 +28,26 @@ def canonical(data: Any) -> Any:
         data = {**data, "volumeClaimTemplate": {"metadata": {}, **data["volumeClaimTemplate"]}}
     # Before 1.34 every template has `creationTimestamp: null`.
     return {key: canonical(data[key]) for key in sorted(data) if data[key] is not None or key != "creationTimestamp"}
+
+
+def without_unset(data: Any) -> Any:
+    """Drop the fields that say nothing. Earlier versions of kubette stored revisions without them, and those must still match their templates."""
+    if isinstance(data, list):
+        return [without_unset(item) for item in data]
+    if not isinstance(data, dict):
+        return data
+    kept = {}
+    for name, value in data.items():
+        stripped = value if name in _STRING_MAPS else without_unset(value)
+        if not _is_unset(name, stripped):
+            kept[name] = stripped
+    return kept
+
+
+def _is_unset(name: str, value: Any) -> bool:
+    if value == "":
+        return name != "storageClassName"  # where "" means no class, and not the default one
+    return value is None or value == [] or value == _ZEROS.get(name)
 
 
 def hash_data(data: Object, collision_count: int | None) -> str:
@@ -71,8 +96,8 @@ def oldest_first(revisions: Sequence[Object]) -> list[Object]:
 
 def find_equal(revisions: Sequence[Object], data: Object) -> list[Object]:
     """Those that remember the same data, oldest first."""
-    wanted = canonical(data)
-    return [r for r in oldest_first(revisions) if canonical(r.get("data")) == wanted]
+    wanted = without_unset(data)
+    return [r for r in oldest_first(revisions) if without_unset(r.get("data")) == wanted]
 
 
 def surplus(revisions: Sequence[Object], live_names: set[str], limit: int) -> list[Object]:

@@ -38,13 +38,16 @@ def preempt(
 
     `promised` is the node where room is being made for this pod already: while somebody is leaving it, nobody else has to go.
     """
-    if failure.pre_filter:
-        return Verdict((), "")  # it is not the nodes that it lacks
+    has_devices_plugin = any(isinstance(plugin, DynamicResources) for plugin in profile.filters)
+    if failure.pre_filter and has_devices_plugin:
+        # Upstream's DynamicResources comes first here, and fails to find its state when an earlier plugin has refused the pod.
+        has_state = any(rejection.plugin == "DynamicResources" for rejection in failure.rejections.values())
+        return Verdict((), "" if has_state else "not found")
     args = args or {}
     hopeful = sum(rejection.resolvable for rejection in failure.rejections.values())
     enough = max(hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100))
     verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
-    if verdict.message and any(isinstance(plugin, DynamicResources) for plugin in profile.filters):
+    if verdict.message and has_devices_plugin:
         return replace(verdict, message=f"{NOTHING_TO_DEALLOCATE}, {verdict.message}")
     return verdict
 

@@ -11,6 +11,7 @@ from kubette.kube_scheduler.node_info import Object
 from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
 from kubette.kube_scheduler.plugins.image_locality import ImageLocality
 from kubette.kube_scheduler.plugins.inter_pod_affinity import InterPodAffinity
+from kubette.kube_scheduler.plugins.node_declared_features import NodeDeclaredFeatures
 from kubette.kube_scheduler.plugins.node_placement import NodeAffinity, NodeName, NodePorts, NodeUnschedulable
 from kubette.kube_scheduler.plugins.node_resources import NodeResourcesBalancedAllocation, NodeResourcesFit
 from kubette.kube_scheduler.plugins.pod_topology_spread import PodTopologySpread
@@ -41,10 +42,11 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "NodeResourcesBalancedAllocation": _SCORES,
     "ImageLocality": ("score",),
     "DefaultBinder": ("bind",),
+    "NodeDeclaredFeatures": _FILTERS,
 }
 _WEIGHTS = {"TaintToleration": 3, "NodeAffinity": 2, "PodTopologySpread": 2, "InterPodAffinity": 2}
 _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
-    *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeResourcesBalancedAllocation),
+    *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeDeclaredFeatures),
     *(VolumeRestrictions, VolumeBinding, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
 )
 
@@ -69,6 +71,8 @@ def build(entry: Object, release: Release, features: FeatureGates, load: Callabl
     arguments = {one["name"]: one.get("args", {}) for one in entry.get("pluginConfig", ())}
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
     made += [TaintToleration(release), PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"])]
+    is_from_1_36 = (release.major, release.minor) >= (1, 36)
+    made.append(NodeResourcesBalancedAllocation(arguments.get("NodeResourcesBalancedAllocation"), scores_the_change=is_from_1_36))
     plugins, points_of, changes = {one.name: one for one in made}, dict(_POINTS_OF), entry.get("plugins", {})
     for point, change in changes.items():
         interface = f"{point[0].upper()}{point[1:]}Plugin"
@@ -80,6 +84,8 @@ def build(entry: Object, release: Release, features: FeatureGates, load: Callabl
             if point not in ("multiPoint", *points_of[name]):
                 raise ProfileError(f'plugin "{name}" does not extend {interface} plugin')
     defaults = {name: _WEIGHTS.get(name, 1) for name in _POINTS_OF if name != "DynamicResources" or features["DynamicResourceAllocation"]}
+    if not is_from_1_36:
+        del defaults["NodeDeclaredFeatures"]
     everywhere = _kept(defaults, changes.get("multiPoint", {})) | _named(changes.get("multiPoint", {}), "enabled")
     enabled = {}
     for point in POINTS:

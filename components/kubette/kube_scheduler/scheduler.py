@@ -277,4 +277,5 @@ def _occupying(pod: Object) -> Any:
 
 
 def _deciding(node: Object) -> Any:
-    return meta.labels(node), meta.annotations(node), node.get("spec"), (node.get("status") or {}).get("allocatable")
+    status = node.get("status") or {}
+    return meta.labels(node), meta.annotations(node), node.get("spec"), status.get("allocatable"), status.get("declaredFeatures")

@@ -32,8 +32,21 @@ class CronJobController:
         self._jobs = context.informer(resources.JOBS, {OWNER: by_controller_uid})
         caches = (self._cron_jobs, self._jobs)
         self._controller = context.controller("cronjob", self.reconcile, caches, context.options.concurrent_cron_job_syncs)
-        self._cron_jobs.on_change(self._controller.enqueue)
+        self._cron_jobs.add_handler(Handler(self._controller.enqueue, self._updated, self._controller.enqueue))
         self._jobs.add_handler(Handler(self._job_changed, self._job_updated, self._job_changed))
+
+    def _updated(self, old: Object, new: Object) -> None:
+        """A new schedule takes effect at its next time. Editing it does not start a run that the new schedule would have had earlier."""
+        if all(objects.spec(old).get(name) == objects.spec(new).get(name) for name in ("schedule", "timeZone")):
+            self._controller.enqueue(new)
+            return
+        now = self._clock.wall()
+        try:
+            next_at = plan.due(new, now).next_at
+        except plan.ScheduleError:
+            next_at = now  # The sync reports it.
+        if next_at is not None:
+            self._controller.enqueue_after(meta.key(new), next_at - now + LATE_S)
 
     def _job_changed(self, job: Object) -> None:
         cron_job = owners.controller_of(self._cron_jobs, job)

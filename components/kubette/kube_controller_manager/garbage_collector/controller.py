@@ -9,6 +9,7 @@ from collections import OrderedDict
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.client import events
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
@@ -36,6 +37,7 @@ def _metadata_only(obj: Object) -> Object:
 class GarbageCollector:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("generic-garbage-collector")
+        self._recorder = context.recorder("garbage-collector-controller", self._client)
         self._context = context
         self._graph = graph.Graph()
         self._kinds = context.served_kinds()
@@ -127,6 +129,8 @@ class GarbageCollector:
             return DONE
         if node.deleting or not node.owners:
             return DONE
+        for reference in self._graph.misplaced_owners(node):
+            self._report_misplaced(node, reference)
         solid, dangling, waiting = await self._classify(node)
         if solid:
             if dangling or waiting:
@@ -140,6 +144,13 @@ class GarbageCollector:
             policy = "Orphan" if meta.ORPHAN_DEPENDENTS in finalizers else "Foreground" if meta.DELETE_DEPENDENTS in finalizers else "Background"
             await self._delete(node, live, policy)
         return DONE
+
+    def _report_misplaced(self, node: graph.Node, owner: Object) -> None:
+        identity = f"[{owner['apiVersion']}/{owner['kind']}, namespace: {node.namespace}, name: {owner['name']}, uid: {owner['uid']}]"
+        metadata = {"namespace": node.namespace, "name": node.name, "uid": node.uid}
+        dependent = {"apiVersion": node.resource.api_version, "kind": node.resource.kind, "metadata": metadata}
+        message = f'ownerRef {identity} does not exist in namespace "{node.namespace}"'
+        self._recorder.event(dependent, events.WARNING, "OwnerRefInvalidNamespace", message)
 
     def _is_well(self, node: graph.Node) -> bool:
         """Nothing to do as far as the graph knows: should one of the owners go, we are called again."""

@@ -98,6 +98,11 @@ class Graph:
         owners = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return all(owner is not None and owner.is_meant_by(reference, node.namespace) for reference, owner in owners)
 
+    def misplaced_owners(self, node: Node) -> list[Object]:
+        """Return its references to owners that exist, but in a namespace that it cannot refer to."""
+        known = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
+        return [reference for reference, owner in known if owner is not None and owner.namespace not in ("", node.namespace)]
+
     def _has_foreground_owner(self, node: Node) -> bool:
         return any(uid in self._nodes and self._nodes[uid].foreground for uid in node.owner_uids)
 

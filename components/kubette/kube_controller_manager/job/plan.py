@@ -7,8 +7,13 @@ from typing import Any, NamedTuple
 from kubette.apimachinery import meta, timestamps
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import backoff, indexes, per_index, tracking, verdict
+from kubette.kube_controller_manager.job.compatibility import BACKOFF_BASE_S as BACKOFF_BASE_S
+from kubette.kube_controller_manager.job.compatibility import BACKOFF_CAP_S as BACKOFF_CAP_S
+from kubette.kube_controller_manager.job.compatibility import Counts as Counts
+from kubette.kube_controller_manager.job.compatibility import backoff_left_s as backoff_left_s
+from kubette.kube_controller_manager.job.compatibility import count_pods as count_pods
+from kubette.kube_controller_manager.job.compatibility import is_decided as is_decided
 from kubette.kube_controller_manager.job.tracking import FINALIZER as FINALIZER
-from kubette.kube_controller_manager.job.tracking import Counts as Counts
 from kubette.kube_controller_manager.job.tracking import has_finalizer as has_finalizer
 from kubette.kube_controller_manager.job.tracking import is_indexed as is_indexed
 from kubette.kube_controller_manager.objects import spec, status
@@ -94,7 +99,7 @@ def plan_job(
     return plan
 
 
-def wanted_active(job: Object, counts: Counts) -> int:
+def wanted_active(job: Object, counts: tracking.Counts) -> int:
     if spec(job).get("suspend"):
         return 0
     parallelism = int(spec(job).get("parallelism", 1))
@@ -105,7 +110,7 @@ def wanted_active(job: Object, counts: Counts) -> int:
     return max(0, min(parallelism, int(completions) - counts.succeeded))
 
 
-def _manage(plan: Plan, job: Object, counts: Counts, now: float) -> None:
+def _manage(plan: Plan, job: Object, counts: tracking.Counts, now: float) -> None:
     """Discard the pods that are too many. Otherwise create those that are missing, once the back-off is over."""
     wanted = wanted_active(job, counts)
     plan.discard = _surplus(job, counts.active, wanted)[:PODS_PER_SYNC_MAX]
@@ -152,7 +157,7 @@ def _surplus(job: Object, active: Sequence[Object], wanted: int) -> list[Object]
     return [*doomed, *kept[wanted:]]
 
 
-def _count_running(new: Object, plan: Plan, counts: Counts) -> None:
+def _count_running(new: Object, plan: Plan, counts: tracking.Counts) -> None:
     leaving = {meta.uid(pod) for pod in [*plan.delete, *plan.discard]}
     staying = [pod for pod in counts.active if meta.uid(pod) not in leaving]
     new["active"] = len(staying) + len(plan.create)
@@ -160,7 +165,7 @@ def _count_running(new: Object, plan: Plan, counts: Counts) -> None:
     new["terminating"] = len(counts.terminating) + len(leaving)
 
 
-def _count_finished(new: Object, job: Object, counts: Counts, ledger: tracking.Ledger) -> None:
+def _count_finished(new: Object, job: Object, counts: tracking.Counts, ledger: tracking.Ledger) -> None:
     new["succeeded"] = ledger.succeeded
     new["failed"] = ledger.failed
     uncounted = {"succeeded": ledger.uncounted_succeeded, "failed": ledger.uncounted_failed}

@@ -10,7 +10,7 @@ from kubette.client.discovery import discover
 from kubette.client.informer import Handler
 from kubette.client.resources import Discovered
 from kubette.client.rest import FAILURES
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.namespace import plan
@@ -28,6 +28,7 @@ class NamespaceController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("namespace-controller")
         self._clock = context.clock
+        self._deletes_pods_first = version.major_minor() >= (1, 33)  # upstream's OrderedNamespaceDeletion
         self._namespaces = context.informer(resources.NAMESPACES)
         self._controller = context.controller("namespace", self.reconcile, (self._namespaces,), context.options.concurrent_namespace_syncs)
         self._namespaces.add_handler(Handler(self._changed, lambda _, new: self._changed(new)))
@@ -69,7 +70,7 @@ class NamespaceController:
             remains.discovery_failed = {"": str(error)}
             return remains
         remains.discovery_failed = plan.hindrances(found.failed)
-        for group in plan.order(found.resources):
+        for group in plan.order(found.resources, self._deletes_pods_first):
             limit = asyncio.Semaphore(PARALLEL_KINDS)
             await asyncio.gather(*(self._empty_kind(limit, namespace, d, remains) for d in group))
             if remains.counts or remains.errors:

@@ -32,9 +32,11 @@ def hindrances(failed: Mapping[str, str]) -> dict[str, str]:
     return {group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")}
 
 
-def order(found: Sequence[Discovered]) -> list[list[Discovered]]:
+def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Discovered]]:
     """Pods first and alone: nothing they rely on (network policies, secrets) may vanish under running pods."""
     deletable = [d for d in found if d.resource.namespaced and "delete" in d.verbs and ("list" in d.verbs or "deletecollection" in d.verbs)]
+    if not pods_first:
+        return [deletable]
     pods = [d for d in deletable if d.resource.group == "" and d.resource.resource == "pods"]
     return [pods, [d for d in deletable if d not in pods]]
 
@@ -87,5 +89,8 @@ def conditions(current: list[Object], remains: Remains, now: float) -> list[Obje
         existing = objects.find_condition(found, name)
         unchanged = existing is not None and existing["status"] == condition["status"]
         condition["lastTransitionTime"] = existing.get("lastTransitionTime", stamp) if existing is not None and unchanged else stamp
-        found = [*objects.without_condition(found, name), condition]
-    return sorted(found, key=lambda c: str(c["type"]))
+        if existing is None:
+            found.append(condition)
+        else:
+            found[found.index(existing)] = condition
+    return found

@@ -37,7 +37,8 @@ class NodeLifecycleController:
         self._leases = context.informer(resources.LEASES, namespace=LEASE_NAMESPACE)
         self._pods = context.informer(resources.PODS, {"node": by_node})
         self._health: dict[str, plan.Health] = {}
-        self._was_ready: dict[str, str] = {}
+        self._seen: set[str] = set()
+        self._fell_silent: set[str] = set()  # nodes that were ready until then, and whose pods are still to be marked
         self._stopped: set[str] = set()  # nodes whose eviction is withheld, and that were told so
         self._zone_states: dict[str, plan.ZoneState] = {}
         self._limiters: dict[str, plan.Limiter] = {}
@@ -48,6 +49,13 @@ class NodeLifecycleController:
             "node_collector_update_all_nodes_health_duration_seconds", "Duration in seconds for NodeController to update the health of all nodes."
         )
         self._zone_health = context.registry.gauge("node_collector_zone_health", "Gauge measuring percentage of healthy nodes per zone.", ("zone",))
+        self._zone_size = context.registry.gauge("node_collector_zone_size", "The number of registered nodes in each zone.", ("zone",))
+        self._unhealthy = context.registry.gauge(
+            "node_collector_unhealthy_nodes_in_zone", "The number of nodes that are not ready in each zone.", ("zone",)
+        )
+        self._evictions = context.registry.counter(
+            "node_collector_evictions_total", "The number of nodes that were tainted for eviction in each zone.", ("zone",)
+        )
         self._rates = plan.Rates(
             self._options.node_eviction_rate, self._options.secondary_node_eviction_rate, self._options.large_cluster_size_threshold
         )
@@ -70,7 +78,8 @@ class NodeLifecycleController:
     def _deleted(self, node: Object) -> None:
         name = meta.name(node)
         self._health.pop(name, None)
-        self._was_ready.pop(name, None)
+        self._seen.discard(name)
+        self._fell_silent.discard(name)
         self._stopped.discard(name)
         self._recorder.event(_reference(node), events.NORMAL, "RemovingNode", f"Node {name} event: Removing Node {name} from Controller")
 
@@ -94,6 +103,8 @@ class NodeLifecycleController:
     def _update_zones(self) -> None:
         zones: dict[str, list[bool]] = {}
         for node in self._nodes.list():
+            if plan.EXCLUDE_DISRUPTION_LABEL in meta.labels(node):
+                continue
             # A node that has just fallen silent counts already: else the one that makes it too many would be the last to be evicted.
             zones.setdefault(plan.zone_of(node), []).append(plan.ready_status(node) == "True" and not self._is_silent(node))
         states = {zone: plan.zone_state(ready, self._options.unhealthy_zone_threshold) for zone, ready in zones.items()}
@@ -101,12 +112,24 @@ class NodeLifecycleController:
             if self._zone_states.get(zone, plan.ZoneState.NORMAL) != state:
                 log.info("Controller detected that zone is now in new state", zone=zone, newState=state.value)
         # A cluster in which no node was ever ready is starting, not cut off; but then nothing runs that could be evicted either.
+        was_all_full = self._all_full
         self._all_full = bool(states) and all(s is plan.ZoneState.FULL for s in states.values())
+        if was_all_full and not self._all_full:
+            self._restart_grace_periods()
         self._zone_states = states
         for zone, ready in zones.items():
             limiter = self._limiters.setdefault(zone, plan.Limiter())
             limiter.rate = self._rates.of(states[zone], len(ready), self._all_full)
             self._zone_health.set(100 * sum(ready) / len(ready), zone)
+            self._zone_size.set(len(ready), zone)
+            self._unhealthy.set(ready.count(False), zone)
+            self._evictions.inc(zone, by=0)
+
+    def _restart_grace_periods(self) -> None:
+        """After the whole cluster was cut off, each node gets a full grace period to report again."""
+        for health in self._health.values():
+            health.probed_at = self._clock.monotonic()
+            health.lead_s = cluster_time.lead_s()
 
     async def reconcile(self, name: str) -> Result:
         result = await self._update_health(name)
@@ -122,8 +145,12 @@ class NodeLifecycleController:
             return DONE
         wall = self._clock.wall()
         if self._is_silent(node):
+            if plan.ready_status(node) == "True":
+                self._fell_silent.add(name)
             node = await self._mark_unknown(node, wall)
         await self._note_transition(node)
+        if labels := plan.stale_beta_labels(node):
+            node = await self._client.patch(resources.NODES, "", name, {"metadata": {"labels": labels}})
         return await self._taint(node)
 
     def _is_silent(self, node: Object) -> bool:
@@ -152,29 +179,31 @@ class NodeLifecycleController:
         return await self._client.update(resources.NODES, objects.with_status(node, {**objects.status(node), "conditions": conditions}), "status")
 
     async def _note_transition(self, node: Object) -> None:
-        """A node that stops being ready takes its pods out of service at once; they stay where they are."""
-        name, ready = meta.name(node), plan.ready_status(node)
-        before = self._was_ready.get(name)
-        if ready != "True" and (before == "True" or (before is None and meta.condition(node, "Ready") is not None)):
-            if before == "True":
-                self._recorder.event(_reference(node), events.NORMAL, "NodeNotReady", f"Node {name} status is now: NodeNotReady")
-            await self._mark_pods_not_ready(name)
+        """A node that falls silent takes its pods out of service at once. A kubelet that reports NotReady itself still speaks for its pods."""
+        name = meta.name(node)
+        ready = plan.ready_status(node)
         if ready == "True":
             self._stopped.discard(name)
-        self._was_ready[name] = ready
+        elif name in self._fell_silent:
+            self._recorder.event(_reference(node), events.NORMAL, "NodeNotReady", f"Node {name} status is now: NodeNotReady")
+            await self._mark_pods_not_ready(name)
+        elif name not in self._seen and ready == "Unknown" and meta.condition(node, "Ready") is not None:
+            # An earlier controller manager may have ended between marking the node and marking its pods.
+            await self._mark_pods_not_ready(name)
+        self._fell_silent.discard(name)
+        self._seen.add(name)
 
     async def _mark_pods_not_ready(self, name: str) -> None:
         stamp = timestamps.format_time(self._clock.wall())
         for pod in self._pods.store.by_index("node", name):
             if not meta.is_condition_true(pod, "Ready"):
                 continue
-            conditions = [
-                {**c, "status": "False", "lastTransitionTime": stamp} if c["type"] == "Ready" else c for c in objects.status(pod)["conditions"]
-            ]
+            # A patch cannot conflict with another writer, which would leave the pod ready on a lost node.
+            patch = {"status": {"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": stamp}]}}
             try:
-                await self._client.update(resources.PODS, objects.with_status(pod, {**objects.status(pod), "conditions": conditions}), "status")
+                await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status")
             except status.ApiError as error:
-                if error.code not in (404, 409):
+                if not status.is_not_found(error):
                     raise
                 continue
             self._recorder.event({**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "NodeNotReady", "Node is not ready")
@@ -200,6 +229,7 @@ class NodeLifecycleController:
                 self._note_stopped(node, zone)
             wait_s = limiter.try_take(self._clock.monotonic())
             wanted = None if wait_s else wanted
+            self._evictions.inc(zone, by=0 if wait_s else 1)
         added_at = self._clock.wall() - self._skipped_s(self._observe(node))
         taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, added_at)
         if taints is not None:

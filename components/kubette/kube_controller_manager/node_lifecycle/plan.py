@@ -24,6 +24,8 @@ CONDITION_TAINTS = {
 }
 _NO_SCHEDULE_KEYS = frozenset(CONDITION_TAINTS.values()) | {UNSCHEDULABLE}
 _NO_EXECUTE_KEYS = frozenset({NOT_READY, UNREACHABLE})
+EXCLUDE_DISRUPTION_LABEL = PREFIX + "exclude-disruption"
+_BETA_LABELS = {"kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch"}
 _MONITORED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 
 
@@ -60,27 +62,27 @@ def observe(health: Health | None, node: Object, lease: Object | None, now: floa
 def silent_conditions(node: Object, wall: float) -> list[Object]:
     """The conditions of a node that went silent: Unknown, all that the kubelet would have to say."""
     stamp = timestamps.format_time(wall)
-    found = []
-    existing = {c["type"]: c for c in (node.get("status") or {}).get("conditions") or []}
+    found = {c["type"]: c for c in (node.get("status") or {}).get("conditions") or []}
     for kind in _MONITORED:
-        condition = existing.pop(kind, None)
-        if condition is None:
-            found.append(
-                {
-                    "type": kind,
-                    "status": "Unknown",
-                    "reason": "NodeStatusNeverUpdated",
-                    "message": "Kubelet never posted node status.",
-                    "lastHeartbeatTime": meta.creation_timestamp(node) or stamp,
-                    "lastTransitionTime": stamp,
-                }
-            )
-        elif condition.get("status") == "Unknown":
-            found.append(condition)
-        else:
+        if kind not in found:
+            found[kind] = {
+                "type": kind,
+                "status": "Unknown",
+                "reason": "NodeStatusNeverUpdated",
+                "message": "Kubelet never posted node status.",
+                "lastHeartbeatTime": meta.creation_timestamp(node) or stamp,
+                "lastTransitionTime": stamp,
+            }
+        elif found[kind].get("status") != "Unknown":
             message = "Kubelet stopped posting node status."
-            found.append({**condition, "status": "Unknown", "reason": "NodeStatusUnknown", "message": message, "lastTransitionTime": stamp})
-    return [*existing.values(), *found]
+            found[kind] = {**found[kind], "status": "Unknown", "reason": "NodeStatusUnknown", "message": message, "lastTransitionTime": stamp}
+    return list(found.values())
+
+
+def stale_beta_labels(node: Object) -> dict[str, str]:
+    """Return the beta labels for the operating system and the architecture that must be set to follow their stable counterparts."""
+    labels = meta.labels(node)
+    return {beta: labels[stable] for stable, beta in _BETA_LABELS.items() if stable in labels and labels.get(beta) != labels[stable]}
 
 
 def is_silent(node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0) -> bool:
@@ -108,7 +110,9 @@ def no_schedule_keys(node: Object) -> list[str]:
 
 
 def no_execute_key(node: Object) -> str | None:
-    """The NoExecute taint it should have."""
+    """The NoExecute taint it should have. A node that has not reported yet gets none during its startup grace period."""
+    if meta.condition(node, "Ready") is None:
+        return None
     return {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
 
 

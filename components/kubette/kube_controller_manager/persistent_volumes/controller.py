@@ -25,13 +25,18 @@ def by_claim(pod: Object) -> list[str]:
     return [f"{meta.namespace(pod)}/{name}" for name in volumes.claims_of(pod)]
 
 
+def by_volume(claim: Object) -> list[str]:
+    name = objects.spec(claim).get("volumeName")
+    return [name] if name else []
+
+
 class PersistentVolumeBinder:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("persistent-volume-binder")
         self._recorder = context.recorder("persistentvolume-controller", self._client)
         self._clock = context.clock
         self._sync_period_s = context.options.pvclaimbinder_sync_period
-        self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
+        self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS, {"volume": by_volume})
         self._volumes = context.informer(resources.PERSISTENTVOLUMES)
         self._classes = context.informer(resources.STORAGECLASSES)
         self._pods = context.informer(resources.PODS, {"claim": by_claim})
@@ -50,6 +55,8 @@ class PersistentVolumeBinder:
 
     def _volume_changed(self, volume: Object) -> None:
         self._controller.enqueue_key(_VOLUME + meta.name(volume))
+        for claim in self._claims.store.by_index("volume", meta.name(volume)):
+            self._controller.enqueue_key(_CLAIM + meta.key(claim))
         reference = objects.spec(volume).get("claimRef")
         if reference:
             self._controller.enqueue_key(f"{_CLAIM}{reference.get('namespace')}/{reference.get('name')}")

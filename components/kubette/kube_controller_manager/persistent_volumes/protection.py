@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.api import volumes
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -22,6 +23,23 @@ def with_finalizer(obj: Object, finalizer: str, wanted: bool) -> Object:
     return {**obj, "metadata": {**obj["metadata"], "finalizers": [*left, finalizer] if wanted else left}}
 
 
+def keeps(pod: Object, claim: Object) -> bool:
+    """Pure: whether a pod keeps a claim from being deleted.
+
+    A pod that has shut down lets go of its ephemeral claims. Otherwise its deletion in the foreground would wait for a claim that waits for the pod.
+    """
+    name = meta.name(claim)
+    if not objects.spec(pod).get("nodeName") or name not in volumes.claims_of(pod):
+        return False
+    if name not in volumes.ephemeral_claims(pod):
+        return True
+    return meta.is_controlled_by(claim, pod) and not _has_shut_down(pod)
+
+
+def _has_shut_down(pod: Object) -> bool:
+    return meta.is_being_deleted(pod) and pod["metadata"].get("deletionGracePeriodSeconds") == 0
+
+
 class ClaimProtection:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("pvc-protection-controller")
@@ -30,7 +48,11 @@ class ClaimProtection:
         self._controller = context.controller("pvcprotection", self.reconcile, (self._claims, self._pods))
         enqueue = self._controller.enqueue
         self._claims.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-        self._pods.add_handler(Handler(on_delete=self._pod_gone))
+        self._pods.add_handler(Handler(on_update=self._pod_updated, on_delete=self._pod_gone))
+
+    def _pod_updated(self, old: Object, new: Object) -> None:
+        if _has_shut_down(new) or meta.uid(old) != meta.uid(new):
+            self._pod_gone(old)
 
     def _pod_gone(self, pod: Object) -> None:
         for key in by_claim(pod):
@@ -54,10 +76,10 @@ class ClaimProtection:
     async def _is_used(self, claim: Object) -> bool:
         """By a pod that has a node: no kubelet starts one with a claim that is going. The server is asked when the cache knows of none."""
         key = meta.key(claim)
-        if any(objects.spec(pod).get("nodeName") for pod in self._pods.store.by_index("claim", key)):
+        if any(keeps(pod, claim) for pod in self._pods.store.by_index("claim", key)):
             return True
         pods, _ = await self._client.list_all(resources.PODS, meta.namespace(claim))
-        return any(key in by_claim(pod) and objects.spec(pod).get("nodeName") for pod in pods)
+        return any(keeps(pod, claim) for pod in pods)
 
 
 class VolumeProtection:

@@ -71,9 +71,14 @@ class TokensController:
         self._accounts = context.informer(resources.SERVICEACCOUNTS)
         self._secrets = context.informer(resources.SECRETS, field_selector=f"type={TYPE}")
         self._controller = context.controller("serviceaccount_tokens_secret", self.reconcile, (self._accounts, self._secrets))
+        self._deleted: dict[str, Object] = {}  # Secrets that their accounts may still list
         enqueue = self._controller.enqueue
-        self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
+        self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new), self._secret_deleted))
         self._accounts.add_handler(Handler(on_add=self._account_changed, on_delete=self._account_changed))
+
+    def _secret_deleted(self, secret: Object) -> None:
+        self._deleted[meta.key(secret)] = secret
+        self._controller.enqueue(secret)
 
     def _account_changed(self, account: Object) -> None:
         for secret in self._secrets.list():
@@ -85,6 +90,10 @@ class TokensController:
 
     async def reconcile(self, key: str) -> Result:
         secret = self._secrets.get(key)
+        if key in self._deleted:
+            if secret is None:
+                await self._unlist(self._deleted[key])
+            del self._deleted[key]
         name = meta.annotations(secret).get(ACCOUNT_NAME) if secret is not None else None
         if secret is None or not name or meta.is_being_deleted(secret):
             return DONE
@@ -104,6 +113,17 @@ class TokensController:
         metadata = {**secret["metadata"], "annotations": {**meta.annotations(secret), ACCOUNT_UID: meta.uid(account)}}
         await self._client.update(resources.SECRETS, {**secret, "metadata": metadata, "data": data})
         return DONE
+
+    async def _unlist(self, secret: Object) -> None:
+        """Remove a deleted Secret from the `secrets` of its account."""
+        annotations = meta.annotations(secret)
+        account = self._accounts.get(f"{meta.namespace(secret)}/{annotations.get(ACCOUNT_NAME)}")
+        if account is None or annotations.get(ACCOUNT_UID) not in (None, meta.uid(account)):
+            return
+        listed = account.get("secrets") or []
+        kept = [one for one in listed if one.get("name") != meta.name(secret)]
+        if kept != listed:
+            await self._client.update(resources.SERVICEACCOUNTS, {**account, "secrets": kept})
 
     async def _account(self, namespace: str, name: str) -> Object | None:
         cached = self._accounts.get(f"{namespace}/{name}")

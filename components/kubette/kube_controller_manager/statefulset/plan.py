@@ -6,7 +6,7 @@ A name is never reused before its pod object is gone, so a pod on a lost node is
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import meta
@@ -40,13 +40,23 @@ class Repair:
 Step = Create | Delete | Repair
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, init=False)
 class Plan:
     """The steps of one stage run at the same time. If one of them fails, the later stages do not run."""
 
-    stages: list[list[Step]] = field(default_factory=list)
-    status: Object | None = None
-    check_after_s: float | None = None
+    stages: list[list[Step]]
+    status: Object | None
+    check_after_s: float | None
+
+    def __init__(
+        self, create: Sequence[tuple[int, bool]] = (), delete: Sequence[Object] = (), status: Object | None = None, check_after_s: float | None = None
+    ) -> None:
+        """The creations and deletions that are given make up the first stage."""
+        first: list[Step] = [Create(*one) for one in create]
+        first += map(Delete, delete)
+        self.stages = [first] if first else []
+        self.status = status
+        self.check_after_s = check_after_s
 
     @property
     def create(self) -> list[Create]:

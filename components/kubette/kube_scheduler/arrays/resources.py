@@ -3,9 +3,10 @@
 import numpy as np
 
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
-from kubette.kube_scheduler.arrays.table import Array
-from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin
-from kubette.kube_scheduler.plugins.node_resources import LEAST, RATIO, NodeResourcesFit
+from kubette.kube_scheduler.arrays.table import Array, Table
+from kubette.kube_scheduler.framework import MAX_SCORE, SKIP
+from kubette.kube_scheduler.node_info import Amounts
+from kubette.kube_scheduler.plugins.node_resources import LEAST, RATIO, NodeResourcesBalancedAllocation, NodeResourcesFit
 
 
 def filter_fit(plugin: NodeResourcesFit, cycle: Cycle) -> Refusals:
@@ -43,10 +44,18 @@ def score_fit(plugin: NodeResourcesFit, cycle: Cycle, rows: Array) -> Array:
     return np.asarray(total / np.maximum(weights, 1) + (0.5 if plugin.strategy == RATIO else 0), np.int64).take(rows)
 
 
-def score_balance(plugin: Plugin, cycle: Cycle, rows: Array) -> Array | None:
+def score_balance(plugin: NodeResourcesBalancedAllocation, cycle: Cycle, rows: Array) -> Array | None:
     pod, snapshot, table = cycle
     if (state := plugin.pre_score(pod, snapshot, ())) is SKIP:
         return None
+    with_pod = _balance(state, table, rows)
+    if not plugin.scores_the_change:
+        return with_pod
+    without_pod = _balance(dict.fromkeys(state, 0), table, rows)
+    return np.asarray(MAX_SCORE // 2 + (MAX_SCORE // 2 + with_pod - without_pod) // 2)
+
+
+def _balance(state: Amounts, table: Table, rows: Array) -> Array:
     have = np.array([table.allocatable(name) for name in state])
     used = np.array([table.requested(name) + wanted for name, wanted in state.items()])
     has = have > 0

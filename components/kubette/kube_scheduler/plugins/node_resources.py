@@ -70,6 +70,11 @@ class NodeResourcesFit(Plugin):
 
 
 class NodeResourcesBalancedAllocation(Plugin):
+    def __init__(self, args: Object | None = None, scores_the_change: bool = False) -> None:
+        """Since 1.36 the score says how much the pod improves a node's balance. Before, it said how balanced the node is with the pod."""
+        super().__init__(args)
+        self.scores_the_change = scores_the_change
+
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
         asked = requests(pod)
         wanted = {name: asked.get(name, 0) for name in _weights(self.args.get("resources"), asked)}
@@ -77,12 +82,20 @@ class NodeResourcesBalancedAllocation(Plugin):
         return wanted if any(wanted.values()) else SKIP
 
     def score(self, state: Amounts, pod: Object, node: NodeInfo) -> int:
-        """One less the standard deviation of the shares that would be used."""
-        shares = [min(1.0, (node.requested.get(name, 0) + wanted) / have) for name, wanted in state.items() if (have := node.allocatable.get(name))]
-        deviation = 0.0
-        if len(shares) == 2:
-            deviation = abs(shares[0] - shares[1]) / 2
-        elif shares:
-            mean = sum(shares) / len(shares)
-            deviation = math.sqrt(sum((share - mean) ** 2 for share in shares) / len(shares))
-        return int((1 - deviation) * MAX_SCORE)
+        with_pod = _balance(state, node)
+        if not self.scores_the_change:
+            return with_pod
+        without_pod = _balance(dict.fromkeys(state, 0), node)
+        return MAX_SCORE // 2 + (MAX_SCORE // 2 + with_pod - without_pod) // 2
+
+
+def _balance(added: Amounts, node: NodeInfo) -> int:
+    """One less the standard deviation of the shares that would be used."""
+    shares = [min(1.0, (node.requested.get(name, 0) + wanted) / have) for name, wanted in added.items() if (have := node.allocatable.get(name))]
+    deviation = 0.0
+    if len(shares) == 2:
+        deviation = abs(shares[0] - shares[1]) / 2
+    elif shares:
+        mean = sum(shares) / len(shares)
+        deviation = math.sqrt(sum((share - mean) ** 2 for share in shares) / len(shares))
+    return int((1 - deviation) * MAX_SCORE)
