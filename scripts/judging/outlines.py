@@ -89,7 +89,9 @@ def _images_by_hash(objects: Mapping[Resource, list[Object]]) -> dict[str, str]:
 
 def lines(objects: Mapping[Resource, list[Object]], just_created: str = "") -> dict[str, str]:
     """Return one line of text for each object, by uid. A template's hash is replaced by its image."""
-    images = _images_by_hash(objects)
+    replacements = {hash_value: f"<{image}>" for hash_value, image in _images_by_hash(objects).items()}
+    # A message may name a pod.
+    replacements |= {meta.name(pod): pod["metadata"]["generateName"] + "*" for pod in objects[resources.PODS] if _has_random_name(pod)}
     found = {}
     for resource, of_kind in objects.items():
         for obj in of_kind:
@@ -97,7 +99,7 @@ def lines(objects: Mapping[Resource, list[Object]], just_created: str = "") -> d
                 continue
             shown = outline(obj, is_new=meta.name(obj) == just_created)
             line = f"{resource.kind} {json.dumps(shown, sort_keys=True)}"
-            for hash_value, image in images.items():
-                line = line.replace(hash_value, f"<{image}>")
+            for random_text, steady_text in reversed(replacements.items()):
+                line = line.replace(random_text, steady_text)
             found[meta.uid(obj)] = line
     return found

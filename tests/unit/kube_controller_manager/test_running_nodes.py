@@ -1,13 +1,15 @@
-"""Nodes, taints, owners and preemption, through the real controllers, the scheduler and the API server."""
+"""Nodes, taints, preemption and the controllers that clean up, through the real controllers, the scheduler and the API server."""
 
 from pathlib import Path
 from typing import Any
 
 import pytest
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness.controllers_in_process import Cluster, Object, running
 from kubette.apimachinery import meta
-from kubette.client.resources import CONFIGMAPS, NAMESPACES, NODES, PODS, SERVICEACCOUNTS, Resource
+from kubette.client.resources import CONFIGMAPS, NAMESPACES, NODES, PODS, SECRETS, SERVICEACCOUNTS, Resource
 
 pytestmark = pytest.mark.slow
 
@@ -119,3 +121,30 @@ async def test_a_pod_waits_for_the_features_it_needs_and_for_room_that_a_resize_
         await cluster.until(lambda: says("Insufficient cpu"))
         await report_holding("1")
         await cluster.until(lambda: says("didn't match Pod's required features"))
+
+
+async def test_evicted_pods_are_collected_first_and_an_unscheduled_one_fails_at_its_generation(tmp_path: Path) -> None:
+    async with running(tmp_path, "serviceaccount") as cluster:
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "default"))
+        for name, reason in (("a-older", "Error"), ("b-evicted", "Evicted")):
+            await cluster.create(PODS, pod(name))
+            await cluster.patch(PODS, name, {"status": {"phase": "Failed", "reason": reason}}, "status")
+        await cluster.create(PODS, pod("held") | {"metadata": {"name": "held", "finalizers": ["example.com/hold"]}})
+        await cluster.delete(PODS, "held")
+        await cluster.start_controllers("podgc", flags=["--terminated-pod-gc-threshold=1"])
+        await cluster.until(lambda: cluster.status(PODS, "held").get("phase") == "Failed")
+        assert cluster.status(PODS, "held")["observedGeneration"] == meta.generation(cluster.get(PODS, "held"))
+        assert list(map(meta.name, cluster.all(PODS))) == ["a-older", "held"]
+
+
+async def test_a_deleted_token_leaves_the_secrets_of_its_account(tmp_path: Path) -> None:
+    key = tmp_path / "signing.key"
+    pem = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    key.write_bytes(ec.generate_private_key(ec.SECP256R1()).private_bytes(*pem))
+    async with running(tmp_path, "serviceaccount-token", flags=[f"--service-account-private-key-file={key}"]) as cluster:
+        await cluster.create(SERVICEACCOUNTS, named("robot", secrets=[{"name": "token"}, {"name": "other"}]))
+        metadata = {"name": "token", "annotations": {"kubernetes.io/service-account.name": "robot"}}
+        await cluster.create(SECRETS, {"metadata": metadata, "type": "kubernetes.io/service-account-token"})
+        await cluster.until(lambda: cluster.get(SECRETS, "token").get("data"))
+        await cluster.delete(SECRETS, "token")
+        await cluster.until(lambda: cluster.get(SERVICEACCOUNTS, "robot").get("secrets") == [{"name": "other"}])

@@ -114,3 +114,13 @@ def test_preemption_takes_the_least_important_and_spares_what_still_fits() -> No
         PROFILE.feasible(too_big, snapshot)
     verdict = preemption.preempt(PROFILE, too_big, snapshot, failure.value, [])
     assert verdict.message == "no new claims to deallocate, preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+
+
+@pytest.mark.parametrize(("release", "score"), [(Release(1, 35, 0), 75), (Release(1, 36, 0), 62)])
+def test_since_1_36_balance_is_scored_by_what_the_pod_changes(release: Release, score: int) -> None:
+    profile = profiles.build({}, release, FeatureGates(f"v1.{release.minor}.0")).profile
+    room = {"cpu": "4", "memory": "4Gi", "pods": "9"}
+    nodes = [NodeInfo({"metadata": {"name": "n"}, "status": {"allocatable": room}})]
+    container = {"name": "c", "image": "x", "resources": {"requests": {"cpu": "2"}}}
+    lopsided = {"metadata": {"name": "p", "namespace": "default"}, "spec": {"containers": [container]}}
+    assert profile.scores(lopsided, Snapshot(nodes), nodes)["NodeResourcesBalancedAllocation"] == [score]
