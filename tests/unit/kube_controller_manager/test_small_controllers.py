@@ -25,7 +25,7 @@ YEAR_S = 365 * 86400.0
 
 def test_the_manual_names_how_many_there_are() -> None:
     assert (
-        f"| kube-controller-manager | {len(controllers.CONTROLLERS)} controllers," in (Path(__file__).parents[3] / "docs/what-works.md").read_text()
+        f"| kube-controller-manager | [{len(controllers.CONTROLLERS)} controllers]" in (Path(__file__).parents[3] / "docs/what-works.md").read_text()
     )
 
 

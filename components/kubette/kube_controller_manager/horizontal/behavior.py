@@ -13,12 +13,12 @@ TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maxim
 _UP_LIMIT = ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate")
 _DOWN_LIMIT = ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate")
 
-_UP = {
+_UP: Object = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",
     "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100, "periodSeconds": 15}],
 }
-_DOWN = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
+_DOWN: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
 
 
 @dataclass(slots=True)
