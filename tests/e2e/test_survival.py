@@ -144,3 +144,7 @@ def test_a_reboot_of_all_machines_brings_the_same_cluster_back(style: str, clust
     assert pods.jsonpath("{.data.a}", "configmap", "before") == "b"
     address = pods.jsonpath("{.spec.clusterIP}", "service", "web")
     eventually(lambda: cluster.run("ssh", "node01", "--", "curl", "-s", "-m", "2", f"http://{address}").stdout, lambda page: "nginx" in page)
+    # The host's kernel has not rebooted, but the machine has a new boot ID.
+    boot_id = cluster.on("node01", "cat", "/run/kubette-boot-id").strip()
+    reboots = ("get", "events", "--namespace=default", "--field-selector=reason=Rebooted")
+    eventually(lambda: f"Node node01 has been rebooted, boot id: {boot_id}" in cluster.kubectl(*reboots))
