@@ -57,6 +57,8 @@ class Strategy:
     selectable: tuple[str, ...] = ()
     # Fields that exist only where their feature is on.
     gated: gated_fields.Gated = {}
+    # Fields of features that have no gate here, by the minor release from which they are kept.
+    introduced: gated_fields.Introduced = {}
     # A field that cannot change and is kept as the client has written it, blanks and all.
     verbatim = ""
     # What `kubectl get` prints; `cells` fills them.
@@ -74,6 +76,7 @@ class Strategy:
 
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         gated_fields.drop_disabled(self.gated, obj, None, context.features)
+        gated_fields.drop_newer(self.introduced, obj, None, self.minor)
         if self.has_generation:
             meta.metadata(obj)["generation"] = 1
         if self.kind.has_status() and self.initial_status is not None:
@@ -83,6 +86,7 @@ class Strategy:
         """Takes from the old object what this write may not touch, and counts generations."""
         if context is not None:
             gated_fields.drop_disabled(self.gated, obj, old, context.features)
+            gated_fields.drop_newer(self.introduced, obj, old, self.minor)
         if subresource == "status":
             self.prepare_for_status_update(obj, old)
         elif self.kind.has_status() and not subresource:
@@ -114,7 +118,7 @@ class Strategy:
 
     def validate(self, obj: Object) -> list[FieldError]:
         """A new object."""
-        return self.validate_metadata(obj) + self.validate_spec(obj)
+        return self.validate_metadata(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
 
     def validate_metadata(self, obj: Object) -> list[FieldError]:
         errors = object_meta.validate(obj, self.kind.namespaced, self.name_check)
@@ -126,7 +130,19 @@ class Strategy:
         if subresource == "status":
             return errors + self.validate_status(obj, old)
         errors += object_meta.generated_name(obj, self.name_check) if self.rechecks_name else []
-        return errors + self.validate_change(obj, old)
+        return errors + self.validate_change(obj, old) + self.new_violations(obj, old)
+
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        """Rules that a stored object may break, because another release accepted it. An update may keep such a violation but not add one."""
+        return []
+
+    def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
+        errors = self.validate_ratcheted(obj)
+        if not errors:
+            return []
+        # Paths are left out of the comparison, because an item may move within its list.
+        tolerated = {error.body() for error in self.validate_ratcheted(old)}
+        return [error for error in errors if error.body() not in tolerated]
 
     def validate_metadata_update(self, obj: Object, old: Object) -> list[FieldError]:
         errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)

@@ -88,8 +88,8 @@ def test_what_will_not_work_is_warned_of() -> None:
     obj = created("pods", pod(affinity=affinity, volumes=[{"name": "v", "glusterfs": {"endpoints": "e", "path": "p"}}]))
     where = "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector"
     assert strategy("pods").warnings(obj) == [
-        f"{where}: a null labelSelector results in matching no pod",
         "spec.volumes[0].glusterfs: deprecated in v1.25, non-functional in v1.26+",
+        f"{where}: a null labelSelector results in matching no pod",
     ]
 
 

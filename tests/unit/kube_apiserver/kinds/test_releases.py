@@ -2,8 +2,11 @@
 
 import pytest
 
-from harness import api_in_process
+from harness import api_in_process, strategies
 
+CORE = "/api/v1/namespaces/default"
+APPS = "/apis/apps/v1/namespaces/default"
+NETWORKING = "/apis/networking.k8s.io/v1/namespaces/default"
 JOBS = "/apis/batch/v1/namespaces/default/jobs"
 STRATEGIC = "application/strategic-merge-patch+json"
 CONTAINER = {"name": "c", "image": "a"}
@@ -53,3 +56,186 @@ async def test_the_template_of_a_suspended_job(api, minor):
     assert not await may_change(containers=requesting("3"))
     refused = await patch(api, f"{JOBS}/a/status", status={"startTime": None})
     assert ("immutable for unsuspended job" in refused.body["message"]) == (minor >= 36)
+
+
+def pod(**container):
+    return {"containers": [CONTAINER | container]}
+
+
+def workload(pod_spec):
+    labels = {"app": "a"}
+    return {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod_spec}}
+
+
+async def table(api, path):
+    """Return the first row of a list, by the names of its columns."""
+    answer = await api("GET", path, Accept="application/json;as=Table;v=v1;g=meta.k8s.io")
+    names = [column["name"] for column in answer.body["columnDefinitions"]]
+    return dict(zip(names, answer.body["rows"][0]["cells"], strict=True))
+
+
+RESTART_ALL = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [1]}}
+RESTARTED_INIT = {"name": "i", "image": "a", "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]}
+FILE_VARIABLE = {"name": "A", "valueFrom": {"fileKeyRef": {"key": "A", "path": "a", "volumeName": "missing"}}}
+CLAIMED = {"name": "v", "persistentVolumeClaim": {"claimName": "a"}}
+WITH_DEVICE = pod(volumeDevices=[{"name": "v", "devicePath": "/dev/a"}]) | {"volumes": [CLAIMED]}
+SPREAD = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule", "matchLabelKeys": ["app"]}
+# Each pod spec, the releases that refuse it, and a part of their message.
+REFUSED = [
+    (pod(env=[{"name": "1 a"}]), range(30, 32), "must not start with a digit"),
+    (pod(lifecycle={"preStop": {"sleep": {"seconds": 0}}}), range(30, 33), "must be greater than 0"),
+    (pod() | {"dnsConfig": {"searches": ["_a.example"]}}, range(30, 33), "RFC 1123 subdomain"),
+    (WITH_DEVICE | {"hostUsers": False}, range(34, 38), "volumeDevices: Forbidden"),
+    (pod(restartPolicy="Never", restartPolicyRules=[RESTART_ALL]), range(35, 36), 'supported values: "Restart"'),
+    (pod(env=[FILE_VARIABLE]), range(35, 38), 'volumeName: Not found: "missing"'),
+    (pod() | {"hostnameOverride": "a", "hostNetwork": True}, range(35, 38), "when hostNetwork is true"),
+    (pod() | {"initContainers": [RESTARTED_INIT]}, range(36, 38), "for non-sidecar initContainers"),
+    (pod() | {"hostAliases": [{"ip": "::ffff:192.0.2.1"}]}, range(36, 38), "IPv4-mapped"),
+]
+
+
+@pytest.mark.parametrize("minor", range(31, 37))
+async def test_pods_and_templates_are_refused(api, minor):
+    for number, (spec, releases, message) in enumerate(REFUSED):
+        if "fileKeyRef" in str(spec) and minor < 35:
+            continue  # Without that field the variable has no source.
+        for path, sent in ((f"{CORE}/pods", spec), (f"{APPS}/deployments", workload(spec)), (f"{APPS}/statefulsets", workload(spec))):
+            answer = await create(api, path, sent, f"a{number}")
+            assert answer.status == (422 if minor in releases else 201), answer.body
+            assert answer.status == 201 or message in answer.body["message"]
+
+
+@pytest.mark.parametrize("minor", [35])
+async def test_what_an_earlier_release_stored_stays_updatable_and_makes_pods(api, minor):
+    spec = pod() | {"initContainers": [RESTARTED_INIT]}
+    stored = (await create(api, f"{APPS}/replicasets", workload(spec))).body
+    upgraded = strategies.strategy("replicasets", 36)
+    assert upgraded.validate(stored)
+    assert not upgraded.validate_update(stored | {"spec": stored["spec"] | {"replicas": 2}}, stored)
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a", "uid": "u", "controller": True}
+    metadata = {"name": "a", "namespace": "default", "ownerReferences": [owner]}
+    assert not strategies.complaints("pods", {"metadata": metadata, "spec": spec}, 36)
+
+
+@pytest.mark.parametrize("minor", [32, 33])
+async def test_fields_of_features_that_are_off_are_dropped(api, minor):
+    spec = pod(securityContext={"procMount": "Unmasked"}) | {"hostUsers": False}
+    made = (await create(api, f"{CORE}/pods", spec)).body
+    assert ("hostUsers" in made["spec"]) == (minor >= 33)
+    assert made["spec"]["containers"][0]["securityContext"]["procMount"] == ("Unmasked" if minor >= 33 else "Default")
+    assert ("generation" in made["metadata"]) == (minor >= 33)
+
+
+@pytest.mark.parametrize("minor", [30, 33, 34])
+async def test_label_keys_are_merged_into_selectors(api, minor):
+    term = {"topologyKey": "zone", "labelSelector": {}, "mismatchLabelKeys": ["app"]}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    spec = pod() | {"affinity": affinity, "topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}
+    made = (await create(api, f"{CORE}/pods", spec, labels={"app": "a"})).body["spec"]
+    (term,) = made["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert ("mismatchLabelKeys" in term) == (minor >= 31)
+    assert term["labelSelector"].get("matchExpressions", []) == [{"key": "app", "operator": "NotIn", "values": ["a"]}] * (minor >= 31)
+    assert bool(made["topologySpreadConstraints"][0]["labelSelector"]) == (minor >= 34)
+
+    twice = pod() | {"topologySpreadConstraints": [SPREAD | {"labelSelector": {"matchLabels": {"app": "a"}}}]}
+    refused = await create(api, f"{CORE}/pods", twice, "b", labels={"app": "a"})
+    assert "exists in both matchLabelKeys and labelSelector" in refused.body["message"]
+
+
+@pytest.mark.parametrize("minor", [34, 35])
+async def test_the_status_of_a_pod(api, minor):
+    await create(api, f"{CORE}/pods", {"nodeName": "n", "containers": [CONTAINER, CONTAINER | {"name": "d"}]})
+    nominated = await patch(api, f"{CORE}/pods/a/status", status={"nominatedNodeName": "m"})
+    assert nominated.status == (422 if minor >= 35 else 200)
+
+    completed = {"name": "c", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
+    failed = {"name": "d", "state": {"terminated": {"exitCode": 1, "reason": "Error"}}}
+    await patch(api, f"{CORE}/pods/a/status", status={"observedGeneration": 1, "containerStatuses": [completed, failed]})
+    assert (await table(api, f"{CORE}/pods"))["Status"] == ("Error" if minor >= 35 else "Completed")
+    erased = await patch(api, f"{CORE}/pods/a/status", status={"observedGeneration": None})
+    assert erased.body["status"]["observedGeneration"] == 1
+
+
+@pytest.mark.parametrize("minor", [32, 33])
+async def test_warnings_about_a_template(api, minor):
+    variables = [{"name": "A", "value": "a"}, {"name": "A", "value": "$(A):b"}]
+    first = CONTAINER | {"env": variables, "resources": {"limits": {"memory": "100m"}}, "ports": [{"name": "web", "containerPort": 80}]}
+    second = CONTAINER | {"name": "d", "ports": [{"name": "web", "containerPort": 80, "hostPort": 80}]}
+    spec = {"containers": [first, second], "nodeSelector": {"node-role.kubernetes.io/master": ""}}
+    answer = await create(api, f"{APPS}/deployments", workload(spec), "a.b")
+    expected = ["recommended: [must not contain dots]", "control-plane", 'fractional byte value "100m"', "overlapping port definition"]
+    expected += ['duplicate port name "web"'] * (minor >= 33)
+    for part, warning in zip(expected, answer.warnings, strict=True):
+        assert part in warning
+
+
+@pytest.mark.parametrize("minor", [32, 35, 36])
+async def test_services_and_addresses(api, minor):
+    services = f"{CORE}/services"
+    web = {"ports": [{"port": 80}]}
+    assert (await create(api, services, web, "1st")).status == (201 if minor >= 36 else 422)
+    backend = {"service": {"name": "1st", "port": {"number": 80}}}
+    assert (await create(api, f"{NETWORKING}/ingresses", {"defaultBackend": backend})).status == (201 if minor >= 36 else 422)
+    for name, spec in (("b", web | {"trafficDistribution": "PreferSameNode"}), ("c", {"type": "LoadBalancer", "ports": [{"port": 10250}]})):
+        assert (await create(api, services, spec, name)).status == (201 if minor >= 33 else 422)
+
+    ranges = web | {"type": "LoadBalancer", "loadBalancerSourceRanges": ["192.0.2.5/24"]}
+    policy = {"ingress": [{"from": [{"ipBlock": {"cidr": "192.0.2.5/24"}}]}]}
+    for path, spec in ((services, ranges), (f"{NETWORKING}/networkpolicies", policy)):
+        answer = await create(api, path, spec)
+        assert ("must not have bits set beyond the prefix length" in answer.body.get("message", "")) == (minor >= 36)
+        assert len(answer.warnings) == (minor == 35)
+    zeros = await create(api, services, web | {"externalIPs": ["192.0.2.05"]}, "d")
+    assert ("must not have leading 0s" in zeros.body["message"]) == (minor >= 36)
+
+
+@pytest.mark.parametrize("minor", [31, 34])
+async def test_claims(api, minor):
+    claims = f"{CORE}/persistentvolumeclaims"
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "3Gi"}}, "volumeAttributesClassName": "fast"}
+    made = await create(api, claims, spec, annotations={"volume.beta.kubernetes.io/storage-class": "a"})
+    assert ("volumeAttributesClassName" in made.body["spec"]) == (minor >= 34)
+    assert "deprecated since v1.8" in made.warnings[0]
+    status = {"phase": "Bound", "capacity": {"storage": "1Gi"}, "currentVolumeAttributesClassName": "fast"}
+    assert not (await patch(api, f"{claims}/a/status", status=status)).warnings
+    smaller = await patch(api, f"{claims}/a", spec={"resources": {"requests": {"storage": "2Gi"}}})
+    assert smaller.status == (200 if minor >= 32 else 422)
+    without_class = await patch(api, f"{claims}/a", spec={"volumeAttributesClassName": None})
+    assert without_class.status == (422 if minor >= 34 else 200)
+
+
+@pytest.mark.parametrize("minor", [32, 33, 34])
+async def test_stateful_sets(api, minor):
+    sets = f"{APPS}/statefulsets"
+    await create(api, sets, workload(pod()))
+    assert (await patch(api, f"{sets}/a", spec={"revisionHistoryLimit": 3})).status == (200 if minor >= 33 else 422)
+    assert (await create(api, sets, workload(pod()) | {"serviceName": "a.b"}, "b")).status == (422 if minor >= 33 else 201)
+    empty_claim = {"volumeClaimTemplates": [{"metadata": {"name": "v"}}]}
+    assert (await create(api, sets, workload(pod()) | empty_claim, "c")).status == (422 if minor >= 34 else 201)
+
+
+@pytest.mark.parametrize("minor", [35])
+async def test_a_csi_driver_is_advised_to_take_tokens_as_secrets(api, minor):
+    drivers = "/apis/storage.k8s.io/v1/csidrivers"
+    assert "serviceAccountTokenInSecrets is unset" in (await create(api, drivers, {"tokenRequests": [{"audience": "a"}]})).warnings[0]
+    assert (await create(api, drivers, {"serviceAccountTokenInSecrets": True}, "b")).status == 422
+
+
+@pytest.mark.parametrize("minor", [31, 34, 36])
+async def test_tables(api, minor):
+    assert ("Secrets" in await table(api, f"{CORE}/serviceaccounts")) == (minor < 35)
+
+    await create(api, f"{CORE}/resourcequotas", {})
+    assert list(await table(api, f"{CORE}/resourcequotas")).index("Age") == (3 if minor >= 33 else 1)
+
+    priorities = "/apis/scheduling.k8s.io/v1/priorityclasses"
+    await api("POST", priorities, {"metadata": {"name": "a"}, "value": 1})
+    assert ("PreemptionPolicy" in await table(api, priorities)) == (minor >= 32)
+
+    info = {"kernelVersion": "6.1", "architecture": "arm64"}
+    await api("POST", "/api/v1/nodes", {"metadata": {"name": "a"}, "status": {"nodeInfo": info}})
+    assert (await table(api, "/api/v1/nodes"))["Kernel-Version"] == ("6.1 (arm64)" if minor >= 36 else "6.1")
+
+    classes = "/apis/networking.k8s.io/v1/ingressclasses"
+    await create(api, classes, {"controller": "example.com/a"}, annotations={"ingressclass.kubernetes.io/is-default-class": "true"})
+    assert (await table(api, classes))["Name"] == ("a (default)" if minor >= 36 else "a")

@@ -12,6 +12,10 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object
 
 Errors = list[FieldError]
 
+_VALID_CLAIM_TEMPLATES_SINCE_MINOR = 34
+_VALID_SERVICE_NAME_SINCE_MINOR = 33
+_MUTABLE_HISTORY_LIMIT_SINCE_MINOR = 33
+
 _RETENTION = ("Retain", "Delete")
 _MUTABLE = (
     "replicas",
@@ -78,9 +82,13 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
     def validate(self, obj: Object) -> Errors:
         # What cannot change later is looked at once.
         spec = Field(obj)["spec"]
-        errors = [error for claim in spec["volumeClaimTemplates"] for error in claim["spec"].check_struct(persistent_volume_claim.claim_spec)]
-        errors += spec["serviceName"].text(names.dns1123_label) if spec["serviceName"] else []
-        return self.validate_metadata(obj) + errors + self.validate_spec(obj)
+        errors: Errors = []
+        if self.minor >= _VALID_CLAIM_TEMPLATES_SINCE_MINOR:
+            for claim in spec["volumeClaimTemplates"]:
+                errors += claim["spec"].check_struct(persistent_volume_claim.claim_spec)
+        if self.minor >= _VALID_SERVICE_NAME_SINCE_MINOR and spec["serviceName"]:
+            errors += spec["serviceName"].text(names.dns1123_label)
+        return self.validate_metadata(obj) + errors + self.validate_spec(obj) + self.validate_ratcheted(obj)
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
@@ -100,12 +108,19 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
         return errors + workload.runs_for_ever(spec["template"], "StatefulSet")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        fixed = [{name: value for name, value in (one.get("spec") or {}).items() if name not in _MUTABLE} for one in (obj, old)]
-        return [] if go_structs.same(fixed[0], fixed[1], "apps.StatefulSetSpec") else Field(obj)["spec"].forbidden(_IMMUTABLE_TEXT)
+        is_same = go_structs.same(self._fixed_part(obj), self._fixed_part(old), "apps.StatefulSetSpec")
+        return [] if is_same else Field(obj)["spec"].forbidden(_IMMUTABLE_TEXT)
+
+    def _fixed_part(self, obj: Object) -> Object:
+        mutable = set(_MUTABLE)
+        if self.minor < _MUTABLE_HISTORY_LIMIT_SINCE_MINOR:
+            mutable.remove("revisionHistoryLimit")
+        return {name: value for name, value in (obj.get("spec") or {}).items() if name not in mutable}
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         texts = super().warnings(obj, old)
-        if (limit := Field(obj)["spec"]["revisionHistoryLimit"].otherwise(0)).value < 0:
+        limit = Field(obj)["spec"]["revisionHistoryLimit"].otherwise(0)
+        if limit.value < 0 and self.minor >= _MUTABLE_HISTORY_LIMIT_SINCE_MINOR:
             texts += limit.warning("a negative value retains all historical revisions; a value >= 0 is recommended")
         return texts
 

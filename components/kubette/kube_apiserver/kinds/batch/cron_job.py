@@ -6,7 +6,7 @@ from kubette.apimachinery import meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
@@ -39,17 +39,23 @@ class CronJobStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), None, context.features)
+        feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), None, self.minor)
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None and not subresource:
             before = (old.get("spec") or {}).get("jobTemplate") or {}
             feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features)
+            feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        return pod_warnings.of_template(Field(obj)["spec"]["jobTemplate"]["spec"]["template"])
+        texts = pod_warnings.of_name(obj) if old is None else []
+        return texts + pod_warnings.of_template(Field(obj)["spec"]["jobTemplate"]["spec"]["template"], self.minor)
+
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        return release_rules.validate(obj, Field(obj)["spec"]["jobTemplate"]["spec"]["template"]["spec"], self.minor)
 
     def validate(self, obj: Object) -> Errors:
         is_too_long = len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH

@@ -6,7 +6,7 @@ from kubette.apimachinery import field_errors, meta, names, object_meta, timesta
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -18,6 +18,8 @@ _CONTROLLER_UID = "batch.kubernetes.io/controller-uid"
 _JOB_NAME = "batch.kubernetes.io/job-name"
 _LEGACY_CONTROLLER_UID = "controller-uid"
 _LEGACY_JOB_NAME = "job-name"
+
+_SUCCESS_CRITERIA_SHOWN_SINCE_MINOR = 34
 
 _INDEXED = "Indexed"
 _MANAGED_BY_LENGTH_MAX = 63
@@ -70,6 +72,7 @@ class JobStrategy(Strategy):
         super().prepare_for_create(obj, context)
         spec = workload.spec_of(obj)
         feature_fields.drop_disabled(workload.pod_of(obj), None, context.features)
+        feature_fields.drop_newer(obj, workload.pod_of(obj), None, self.minor)
         if not spec.get("manualSelector"):
             labels = spec.setdefault("template", {}).setdefault("metadata", {}).setdefault("labels", {})
             for name, value in _generated_labels(obj).items():
@@ -83,21 +86,21 @@ class JobStrategy(Strategy):
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(workload.pod_of(obj), workload.pod_of(old), context.features)
+            feature_fields.drop_newer(obj, workload.pod_of(obj), workload.pod_of(old), self.minor)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        texts = pod_warnings.of_spec(Field(obj)["spec"]["template"]["spec"])
-        problems = names.dns1123_label(meta.name(obj)) if old is None else []
-        if problems:
-            advice = "this is used in the Pod's hostname, which can result in surprising behavior; a DNS label is recommended"
-            texts += Field(obj)["metadata"]["name"].warning(f"{advice}: {problems}")
-        return texts
+        texts = pod_warnings.of_name(obj) if old is None else []
+        return texts + pod_warnings.of_template(Field(obj)["spec"]["template"], self.minor)
+
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        return release_rules.validate(obj, Field(obj)["spec"]["template"]["spec"], self.minor)
 
     def validate(self, obj: Object) -> Errors:
         errors = self.validate_metadata(obj)
-        errors += _generated_selector(obj) + self.validate_spec(obj)
+        errors += _generated_selector(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
         spec = obj.get("spec") or {}
         if spec.get("completionMode") == _INDEXED and (spec.get("completions") or 0) > 0:
             hostname = f"{meta.name(obj)}-{spec['completions'] - 1}"
@@ -144,7 +147,7 @@ class JobStrategy(Strategy):
         if started:
             end = timestamps.parse_time(finished) if finished else now
             duration = timestamps.human_duration(end - timestamps.parse_time(started))
-        first = [cells.name(obj), _job_status(obj), completions, duration, cells.age(obj, now)]
+        first = [cells.name(obj), _job_status(obj, self.minor), completions, duration, cells.age(obj, now)]
         return [*first, *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
 
 
@@ -363,13 +366,15 @@ def _success_rule(rule: Object, completions: int, path: str) -> Errors:
     return errors
 
 
-def _job_status(obj: Object) -> str:
+def _job_status(obj: Object, minor: int) -> str:
     for condition in ("Complete", "Failed"):
         if meta.is_condition_true(obj, condition):
             return condition
     if meta.is_being_deleted(obj):
         return "Terminating"
-    for condition in ("Suspended", "FailureTarget", "SuccessCriteriaMet"):
+    for condition in ("Suspended", "FailureTarget"):
         if meta.is_condition_true(obj, condition):
             return condition
+    if minor >= _SUCCESS_CRITERIA_SHOWN_SINCE_MINOR and meta.is_condition_true(obj, "SuccessCriteriaMet"):
+        return "SuccessCriteriaMet"
     return "Running"

@@ -13,7 +13,7 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
-
+_ARCHITECTURE_SHOWN_SINCE_MINOR = 36
 _NODE_INFO = (
     "machineID",
     "systemUUID",
@@ -129,6 +129,9 @@ class NodeStrategy(Strategy):
             elif key == "kubernetes.io/role" and value:
                 roles.add(value)
         info = status.get("nodeInfo") or {}
+        kernel = info.get("kernelVersion") or "<unknown>"
+        if info.get("architecture") and self.minor >= _ARCHITECTURE_SHOWN_SINCE_MINOR:
+            kernel += f" ({info['architecture']})"
         addresses = status.get("addresses") or []
 
         def address(type: str) -> str:
@@ -143,6 +146,6 @@ class NodeStrategy(Strategy):
             address("InternalIP"),
             address("ExternalIP"),
             info.get("osImage") or "<unknown>",
-            info.get("kernelVersion") or "<unknown>",
+            kernel,
             info.get("containerRuntimeVersion") or "<unknown>",
         ]

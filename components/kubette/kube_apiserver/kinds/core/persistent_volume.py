@@ -31,6 +31,7 @@ _POLICIES = ("Delete", "Recycle", "Retain")
 
 class PersistentVolumeStrategy(Strategy):
     initial_status = {"phase": "Pending"}
+    introduced = {34: ("spec.volumeAttributesClassName",)}
     printer_columns = cells.columns(
         "Name",
         "Capacity",

@@ -6,12 +6,14 @@ from kubette.apimachinery import field_errors, go_structs, names, object_meta, q
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import rules
+from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
 Errors = list[FieldError]
 
+_RECOVERY_SINCE_MINOR = 32  # RecoverVolumeExpansionFailure is on
+_CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 _ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 
 
@@ -98,6 +100,15 @@ def _capacity(claim: Object) -> str:
     return str(((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0")
 
 
+def _attributes_class_stays(wanted: Field, old: Field) -> Errors:
+    """A class that has been applied to the volume may be replaced, but not removed."""
+    is_applied = old["status"]["currentVolumeAttributesClassName"].is_set
+    if wanted or not is_applied or wanted.value == old["spec"]["volumeAttributesClassName"].value:
+        return []
+    nothing = "empty string" if wanted.is_set else "nil"
+    return wanted.forbidden(f"update to {nothing} is forbidden when status.currentVolumeAttributesClassName is not nil")
+
+
 def _capacities(amounts: Object | None, path: str) -> Errors:
     numbers = {name: quantity.parse(amount).nanos // 10**9 for name, amount in (amounts or {}).items()}
     return [field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity") for name, one in numbers.items() if one < 0]
@@ -132,6 +143,10 @@ _STATUS = rules.struct(
 
 class PersistentVolumeClaimStrategy(Strategy):
     initial_status = {"phase": "Pending"}
+    introduced = {
+        _RECOVERY_SINCE_MINOR: ("status.allocatedResources", "status.allocatedResourceStatuses"),
+        34: ("spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName", "status.modifyVolumeStatus"),
+    }
     printer_columns = cells.columns(
         "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "VolumeMode*"
     )
@@ -166,11 +181,26 @@ class PersistentVolumeClaimStrategy(Strategy):
         wanted = Field(obj)["spec"]
         errors = [] if new == former else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
         before, after = _requested(old), _requested(obj)
-        if after < before and after <= quantity.parse(_capacity(old)):
+        if after < before and self.minor < _RECOVERY_SINCE_MINOR:
+            errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than previous value")
+        elif after < before and after <= quantity.parse(_capacity(old)):
             # A growth that failed may be taken back, as far as the volume has not grown.
             errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
+        errors += _attributes_class_stays(wanted["volumeAttributesClassName"], Field(old))
         # Upstream names the mode without its spec.
         return errors + wanted["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(Field(old)["spec"]["volumeMode"])
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        if old is not None and self.differs(obj, old, "status"):
+            return []  # A controller that writes the status cannot act on them.
+        claim = Field(obj)
+        texts: list[str] = []
+        annotation = claim["metadata"]["annotations"].entry(_CLASS_ANNOTATION)
+        if annotation.is_set:
+            texts += annotation.warning('deprecated since v1.8; use "storageClassName" attribute instead')
+        for side in ("requests", "limits"):
+            texts += field_checks.fractional_bytes(claim["spec"]["resources"][side].entry("storage"))
+        return texts
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return Field(obj)["status"].check(_STATUS)

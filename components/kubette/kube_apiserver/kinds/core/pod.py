@@ -8,13 +8,22 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
-from kubette.kube_apiserver.kinds.pod_spec import app_armor, container_validation, feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.pod_spec import (
+    app_armor,
+    container_validation,
+    feature_fields,
+    label_keys,
+    pod_defaults,
+    pod_validation,
+    pod_warnings,
+    release_rules,
+)
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
 
-# Since this release `metadata.generation` of pods counts (PodObservedGenerationTracking, on by default).
-_GENERATION_SINCE_MINOR = 34
+# Since this release `metadata.generation` of pods counts.
+_GENERATION_SINCE_MINOR = 33
 
 # What an update of a pod may change (beside adding tolerations and lowering activeDeadlineSeconds).
 _UPDATE_TEXT = (
@@ -39,7 +48,10 @@ class PodStrategy(Strategy):
         "status.podIPs",
         "status.nominatedNodeName",
     )
-    gated = {"DRAExtendedResource": ("status.extendedResourceClaimStatus",)}
+    gated = {
+        "DRAExtendedResource": ("status.extendedResourceClaimStatus",),
+        "PodObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration"),
+    }
     printer_columns = cells.columns("Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*")
 
     def default(self, obj: Object) -> None:
@@ -48,7 +60,9 @@ class PodStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["spec"], None, context.features)
+        feature_fields.drop_newer(obj, obj["spec"], None, self.minor)
         pod_defaults.default_pod_level_resources(obj["spec"])
+        label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
         app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
         obj["status"]["qosClass"] = qos.qos_class(obj)
         if context.minor >= _GENERATION_SINCE_MINOR:
@@ -69,6 +83,7 @@ class PodStrategy(Strategy):
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
+            feature_fields.drop_newer(obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor)
         _mend_grace_period(obj.get("spec") or {})
         # A pod that an earlier kubette stored without these defaults must stay updatable.
         if obj.get("spec", {}).get("resources") != old.get("spec", {}).get("resources"):
@@ -95,6 +110,7 @@ class PodStrategy(Strategy):
         super().prepare_for_status_update(obj, old)
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
+        pod_status.keep_observed_generations(obj.get("status") or {}, old.get("status") or {})
         quality = (old.get("status") or {}).get("qosClass")
         if quality:
             obj.setdefault("status", {}).setdefault("qosClass", quality)
@@ -105,17 +121,22 @@ class PodStrategy(Strategy):
         errors = spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
-        errors += container_validation.newer_restart_rules(spec, self.minor)
         errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        return release_rules.validate(obj, Field(obj)["spec"], self.minor)
+
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
         if subresource in ("ephemeralcontainers", "resize", "binding"):
-            errors = self.validate_metadata_update(obj, old)
+            errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
             if subresource == "resize":
                 return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor)
             return errors + (container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else [])
         return super().validate_update(obj, old, subresource)
+
+    def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
+        return [] if obj.get("spec") == old.get("spec") else super().new_violations(obj, old)
 
     def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
         # Most updates of a pod are of its labels or finalizers, and its spec is the dearest of all to validate.
@@ -154,14 +175,15 @@ class PodStrategy(Strategy):
         return errors
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
-        return Field(obj)["status"].check_struct(pod_status.validate, old)
+        return Field(obj)["status"].check_struct(pod_status.validate, old, self.minor)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None:
             return []  # nothing of it could be mended now
         pod = Field(obj)
         annotations = pod["metadata"]["annotations"]
-        return app_armor.warnings(annotations) + pod_warnings.of_spec(pod["spec"], annotations.value)
+        texts = app_armor.warnings(annotations) + pod_warnings.of_name(obj, used_in="the Pod's hostname")
+        return texts + pod_warnings.of_template(pod, self.minor)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         fields = super().selectable_fields(obj)
@@ -172,7 +194,7 @@ class PodStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec, status = cells.spec(obj), cells.status(obj)
-        text = pod_status_text.pod_text(obj, now)
+        text = pod_status_text.pod_text(obj, now, self.minor)
         pod_ips = status.get("podIPs") or []
         address = pod_ips[0].get("ip") if pod_ips else status.get("podIP")
         gates = spec.get("readinessGates") or []

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
@@ -13,6 +14,8 @@ Errors = list[FieldError]
 _LISTS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers", "ephemeralContainerStatuses": "ephemeralContainers"}
 _HEALTH = "allocatedResourcesStatus"
 _HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
+NO_NOMINATION_WHEN_BOUND_SINCE_MINOR = 35  # ClearingNominatedNodeNameAfterBinding is on
+_IMMUTABLE_QOS_CLASS_SINCE_MINOR = 32
 _ONE_A_FAMILY = "may specify no more than one IP for each IP family"
 _GENERATION = rules.struct(observedGeneration=rules.at_least(0, "must be a non-negative integer"))
 _ID = rules.text(lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)])
@@ -35,13 +38,28 @@ def drop_disabled(status: Object, minor: int) -> None:
                 one.pop(_HEALTH, None)
 
 
-def validate(status: Object, path: str, old: Object) -> Errors:
+def keep_observed_generations(status: Object, old: Object) -> None:
+    """Restore the generations that the update lacks, because a client that does not know the field would erase them."""
+    _keep_observed_generation(status, old)
+    old_conditions = {condition.get("type"): condition for condition in old.get("conditions", ())}
+    for condition in status.get("conditions", ()):
+        _keep_observed_generation(condition, old_conditions.get(condition.get("type"), {}))
+
+
+def _keep_observed_generation(new: Object, old: Object) -> None:
+    if old.get("observedGeneration") and not new.get("observedGeneration"):
+        new["observedGeneration"] = old["observedGeneration"]
+
+
+def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) -> Errors:
     spec, before = old.get("spec") or {}, old.get("status") or {}
     errors = rules.struct(conditions=rules.each(_condition))(status, path)
     if status.get("nominatedNodeName") != before.get("nominatedNodeName"):
         errors += rules.struct(nominatedNodeName=rules.optional(rules.SUBDOMAIN))(status, path)
+        if minor >= NO_NOMINATION_WHEN_BOUND_SINCE_MINOR and spec.get("nodeName") and status.get("nominatedNodeName"):
+            errors += Field(status, path)["nominatedNodeName"].forbidden("may not be set on pods that are already bound to a node")
     errors += _GENERATION(status, path)
-    if status.get("qosClass") != before.get("qosClass"):
+    if minor >= _IMMUTABLE_QOS_CLASS_SINCE_MINOR and status.get("qosClass") != before.get("qosClass"):
         errors.append(field_errors.invalid(child(path, "qosClass"), status.get("qosClass", ""), field_errors.IMMUTABLE))
     for name in _LISTS:
         errors += _ended_for_good(spec, name, status.get(name, ()), before.get(name, ()), child(path, name))

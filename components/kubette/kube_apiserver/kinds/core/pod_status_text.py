@@ -2,9 +2,13 @@
 
 from typing import Any, NamedTuple
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import meta, timestamps
 
 Object = dict[str, Any]
+
+_TERMINAL_WHILE_DELETED_SINCE_MINOR = 31
+_FAILURE_OUTRANKS_COMPLETION_SINCE_MINOR = 35
 
 
 class PodText(NamedTuple):
@@ -15,7 +19,7 @@ class PodText(NamedTuple):
     restarts: str
 
 
-def pod_text(pod: Object, now: float) -> PodText:
+def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     init_specs = {one.get("name"): one for one in spec.get("initContainers") or []}
     sidecars = {name for name, one in init_specs.items() if one.get("restartPolicy") == "Always"}
@@ -54,6 +58,7 @@ def pod_text(pod: Object, now: float) -> PodText:
     if not initializing or meta.is_condition_true(pod, "Initialized"):
         restarts, last_restart = sidecar_restarts, last_sidecar_restart
         has_running = False
+        failure = ""
         for container in reversed(status.get("containerStatuses") or []):
             restarts += int(container.get("restartCount") or 0)
             last_restart = max(last_restart, _last_finished(container))
@@ -63,16 +68,20 @@ def pod_text(pod: Object, now: float) -> PodText:
                 reason = waiting["reason"]
             elif terminated is not None:
                 reason = _terminated_text(terminated)
+                if terminated.get("exitCode") and minor >= _FAILURE_OUTRANKS_COMPLETION_SINCE_MINOR:
+                    failure = reason
             elif container.get("ready") and state.get("running") is not None:
                 has_running = True
                 ready += 1
         if reason == "Completed" and has_running:
-            reason = "Running" if meta.is_condition_true(pod, "Ready") else "NotReady"
+            reason = "Running" if meta.is_condition_true(pod, "Ready") else failure or "NotReady"
+        elif reason == "Completed" and failure:
+            reason = failure
 
     if meta.is_being_deleted(pod):
         if status.get("reason") == "NodeLost":
             reason = "Unknown"
-        elif status.get("phase") not in ("Succeeded", "Failed"):
+        elif status.get("phase") not in ("Succeeded", "Failed") or minor < _TERMINAL_WHILE_DELETED_SINCE_MINOR:
             reason = "Terminating"
     shown = str(restarts)
     if restarts and last_restart:

@@ -4,7 +4,7 @@ from typing import Any
 
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
@@ -25,14 +25,19 @@ class PodTemplateStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(obj["template"]["spec"], None, context.features)
+        feature_fields.drop_newer(obj, obj["template"]["spec"], None, self.minor)
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None:
             feature_fields.drop_disabled(obj["template"]["spec"], old["template"]["spec"], context.features)
+            feature_fields.drop_newer(obj, obj["template"]["spec"], old["template"]["spec"], self.minor)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        return pod_warnings.of_template(Field(obj)["template"])
+        return pod_warnings.of_template(Field(obj)["template"], self.minor)
+
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        return release_rules.validate(obj, Field(obj)["template"]["spec"], self.minor)
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
         return Field(obj)["template"].check_struct(pod_validation.pod_template)

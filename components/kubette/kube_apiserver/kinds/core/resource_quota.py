@@ -43,6 +43,8 @@ _EXISTS_TEXT = (
 )
 _NOT_FOR_IT = "unsupported scope applied to resource"
 
+_AGE_LAST_SINCE_MINOR = 33
+
 
 class ResourceQuotaStrategy(Strategy):
     rechecks_name = False
@@ -68,12 +70,18 @@ class ResourceQuotaStrategy(Strategy):
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
         return Field(obj)["status"].check(rules.struct(hard=_amounts, used=_amounts))
 
+    def columns(self) -> list[dict[str, Any]]:
+        name, request, limit, age = super().columns()
+        return [name, request, limit, age] if self.minor >= _AGE_LAST_SINCE_MINOR else [name, age, request, limit]
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)
         hard, used = status.get("hard") or {}, status.get("used") or {}
         shown = {resource: f"{resource}: {used.get(resource, '0')}/{hard[resource]}" for resource in sorted(hard)}
         requests = ", ".join(text for resource, text in shown.items() if not resource.startswith("limits."))
         limits = ", ".join(text for resource, text in shown.items() if resource.startswith("limits."))
+        if self.minor < _AGE_LAST_SINCE_MINOR:
+            return [cells.name(obj), cells.age(obj, now), requests, limits]
         return [cells.name(obj), requests, limits, cells.age(obj, now)]
 
 

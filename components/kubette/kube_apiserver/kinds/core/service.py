@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from kubette.apimachinery import names
+from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
@@ -18,11 +19,14 @@ _CLIENT_IP_TIMEOUT_S = 10800
 
 class ServiceStrategy(Strategy):
     rechecks_name = False
-    name_check = staticmethod(names.dns1035_label)
     initial_status = {"loadBalancer": {}}
     allow_create_on_update = True
     selectable = ("spec.clusterIP", "spec.type")
     printer_columns = cells.columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
+
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR) -> None:
+        super().__init__(kind, minor)
+        self.name_check = service_validation.name_check(minor)
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
@@ -68,6 +72,9 @@ class ServiceStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         return service_validation.service(obj)
+
+    def validate_ratcheted(self, obj: Object) -> Errors:
+        return service_validation.of_release(obj, self.minor)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         return service_validation.warnings(obj, self.minor)

@@ -5,6 +5,8 @@ from typing import Any
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
+_NO_SECRETS_COLUMN_SINCE_MINOR = 35
+
 
 class ServiceAccountStrategy(Strategy):
     printer_columns = cells.columns("Name", "Secrets", "Age")
@@ -17,7 +19,13 @@ class ServiceAccountStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource, context)
         _keep_names(obj)
 
+    def columns(self) -> list[dict[str, Any]]:
+        has_secrets = self.minor < _NO_SECRETS_COLUMN_SINCE_MINOR
+        return [column for column in super().columns() if has_secrets or column["name"] != "Secrets"]
+
     def cells(self, obj: Object, now: float) -> list[Any]:
+        if self.minor >= _NO_SECRETS_COLUMN_SINCE_MINOR:
+            return [cells.name(obj), cells.age(obj, now)]
         return [cells.name(obj), len(obj.get("secrets") or []), cells.age(obj, now)]
 
 

@@ -1,12 +1,13 @@
 """Pure: what is wrong with a service, in upstream's order (`ValidateService`), and what it warns of."""
 
 import ipaddress
+from collections.abc import Callable
 from typing import Any
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
@@ -20,6 +21,9 @@ _FAMILIES = ("IPv4", "IPv6")
 _FAMILY_POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
 _CLIENT_IP_TIMEOUT_S_MAX = 86400
 _KUBELET_PORT = 10250
+_KUBELET_PORT_ALLOWED_SINCE_MINOR = 33
+_PREFER_SAME_SINCE_MINOR = 33
+_RELAXED_NAMES_SINCE_MINOR = 36
 
 _ONLY_LOAD_BALANCER = "may only be used when `type` is 'LoadBalancer'"
 _SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
@@ -30,9 +34,6 @@ def service(obj: Object) -> Errors:
     spec = Field(obj)["spec"]
     kind, headless, ports = spec["type"].value, spec["clusterIP"].value == "None", spec["ports"]
     errors = ports.required() if not ports and not headless and kind != "ExternalName" else []
-    for port in ports if kind == "LoadBalancer" else ():
-        if port["port"].value == _KUBELET_PORT:
-            errors += port["port"].named_as(port).invalid(f"may not expose port {_KUBELET_PORT} externally since it is used by kubelet")
     if headless and kind in NEEDS_NODE_PORT:
         errors += spec["clusterIP"].named_as(spec["clusterIPs"][0]).invalid(f"may not be set to 'None' for {kind} services")
     if kind == "ExternalName":
@@ -46,6 +47,27 @@ def service(obj: Object) -> Errors:
     return errors + _load_balancer_class(spec["loadBalancerClass"], kind) + _traffic(spec, kind)
 
 
+def name_check(minor: int) -> Callable[[str], list[str]]:
+    """Return the check of a Service's name. With RelaxedServiceNameValidation, a name may start with a digit."""
+    return names.dns1123_label if minor >= _RELAXED_NAMES_SINCE_MINOR else names.dns1035_label
+
+
+def of_release(obj: Object, minor: int) -> Errors:
+    """Apply the rules that only some releases have."""
+    spec = Field(obj)["spec"]
+    errors: Errors = []
+    if minor < _KUBELET_PORT_ALLOWED_SINCE_MINOR and spec["type"].value == "LoadBalancer":
+        for port in spec["ports"]:
+            if port["port"].value == _KUBELET_PORT:
+                errors += port["port"].named_as(port).invalid(f"may not expose port {_KUBELET_PORT} externally since it is used by kubelet")
+    distribution = spec["trafficDistribution"]
+    if minor < _PREFER_SAME_SINCE_MINOR and distribution.value in ("PreferSameZone", "PreferSameNode"):
+        errors += distribution.not_supported(["PreferClose"])
+    errors += addresses.ip_errors([*spec["clusterIPs"], *spec["externalIPs"]], minor)
+    ranges = spec["loadBalancerSourceRanges"].named_as(spec["LoadBalancerSourceRanges"])
+    return errors + addresses.cidr_errors((cidr.showing(cidr.value.strip()) for cidr in ranges), minor)
+
+
 def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
     spec = obj.get("spec") or {}
     texts: list[str] = []
@@ -55,6 +77,9 @@ def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
         texts += _ignored_when_headless(spec, minor)
     elif spec.get("externalIPs") and spec.get("type") != "ExternalName" and minor >= 36:
         texts.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
+    fields = Field(obj)["spec"]
+    texts += addresses.ip_warnings([*fields["clusterIPs"], *fields["externalIPs"], fields["loadBalancerIP"]], minor)
+    texts += addresses.cidr_warnings(fields["loadBalancerSourceRanges"], minor)
     if spec.get("type") == "ExternalName" and spec.get("externalIPs"):
         texts.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if spec.get("type") != "ExternalName" and spec.get("externalName"):
@@ -132,28 +157,28 @@ def _affinity(spec: Field) -> Errors:
 def _cluster_ips(spec: Field) -> Errors:
     """The addresses and their families. Clusters have one stack here."""
     errors: Errors = []
-    first, addresses, families, policy = spec["clusterIP"], spec["clusterIPs"].otherwise([]), spec["ipFamilies"], spec["ipFamilyPolicy"]
-    if addresses and not first:
-        errors += addresses.invalid("must be empty when `clusterIP` is not specified")
-    elif addresses and addresses[0].value != first.value:
-        errors += addresses.invalid("first value must match `clusterIP`")
+    first, ips, families, policy = spec["clusterIP"], spec["clusterIPs"].otherwise([]), spec["ipFamilies"], spec["ipFamilyPolicy"]
+    if ips and not first:
+        errors += ips.invalid("must be empty when `clusterIP` is not specified")
+    elif ips and ips[0].value != first.value:
+        errors += ips.invalid("first value must match `clusterIP`")
     for index, family in enumerate(families):
         errors += family.one_of(*_FAMILIES) + (family.duplicate() if family.value in families.value[:index] else [])
     errors += policy.if_set_one_of(*_FAMILY_POLICIES)
     if policy.value == "RequireDualStack" and not errors:
         errors += policy.invalid("this cluster is not configured for dual-stack services")
-    for index, address in enumerate(addresses):
+    for index, address in enumerate(ips):
         errors += address.check(field_checks.ip) if (address.value, index) != ("None", 0) else []
-    if addresses[0].value == "None" and len(addresses.value) > 1:
-        errors += addresses.invalid("'None' must be the first and only value")
-    if len(addresses.value) > len(_FAMILIES):
-        errors += addresses.invalid("may only hold up to 2 values")
+    if ips[0].value == "None" and len(ips.value) > 1:
+        errors += ips.invalid("'None' must be the first and only value")
+    if len(ips.value) > len(_FAMILIES):
+        errors += ips.invalid("may only hold up to 2 values")
     return errors
 
 
-def _external_ips(addresses: Field) -> Errors:
+def _external_ips(ips: Field) -> Errors:
     errors: Errors = []
-    for address in addresses:
+    for address in ips:
         if wrong := address.check(field_checks.ip):
             errors += wrong
             continue

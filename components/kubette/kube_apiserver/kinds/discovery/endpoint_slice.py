@@ -20,6 +20,7 @@ _HINTS_MAX = 8
 
 
 class EndpointSliceStrategy(Strategy):
+    gated = {"PreferSameTrafficDistribution": ("endpoints.hints.forNodes",)}
     printer_columns = cells.columns("Name", "AddressType", "Ports", "Endpoints", "Age")
 
     def default(self, obj: Object) -> None:

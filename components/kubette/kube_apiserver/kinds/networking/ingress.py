@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
@@ -26,7 +27,7 @@ class IngressStrategy(Strategy):
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
         backend, class_name = spec["defaultBackend"], spec["ingressClassName"]
-        errors = backend.check(_backend) if backend.is_set else []
+        errors = backend.check(_backend, self.minor) if backend.is_set else []
         if not spec["rules"] and not backend.is_set:
             errors += spec["rules"].named_as(spec).invalid("either `defaultBackend` or `rules` must be specified")
         for rule in spec["rules"]:
@@ -34,7 +35,7 @@ class IngressStrategy(Strategy):
                 errors += host.invalid("must be a DNS name, not an IP address") if field_checks.is_ip(host.value) else []
                 errors += host.text(_host_problems)
             if rule["http"].is_set:
-                errors += rule["http"]["paths"].otherwise([]).check(_http_paths)
+                errors += rule["http"]["paths"].otherwise([]).check(_http_paths, self.minor)
         for tls in spec["tls"]:
             errors += [error for host in tls["hosts"] for error in host.text(_host_problems)]
             errors += tls["secretName"].text(names.dns1123_subdomain) if tls["secretName"] else []
@@ -58,7 +59,7 @@ def _host_problems(host: str) -> list[str]:
     return names.wildcard_subdomain(host) if "*" in host else names.dns1123_subdomain(host)
 
 
-def _http_paths(paths: list[Object], where: str) -> Errors:
+def _http_paths(paths: list[Object], where: str, minor: int) -> Errors:
     if not paths:
         return [field_errors.required(where)]
     errors: Errors = []
@@ -71,11 +72,11 @@ def _http_paths(paths: list[Object], where: str) -> Errors:
             errors.append(field_errors.not_supported(child(at, "pathType"), kind, ("Exact", "ImplementationSpecific", "Prefix")))
         elif (kind != "ImplementationSpecific" or path.get("path")) and not str(path.get("path") or "").startswith("/"):
             errors.append(field_errors.invalid(child(at, "path"), path.get("path") or "", "must be an absolute path"))
-        errors += _backend(path.get("backend") or {}, child(at, "backend"))
+        errors += _backend(path.get("backend") or {}, child(at, "backend"), minor)
     return errors
 
 
-def _backend(backend: Object, path: str) -> Errors:
+def _backend(backend: Object, path: str, minor: int) -> Errors:
     service, resource = backend.get("service"), backend.get("resource")
     if service is not None and resource is not None:
         return [field_errors.invalid(path, "", "cannot set both resource and service backends")]
@@ -94,7 +95,7 @@ def _backend(backend: Object, path: str) -> Errors:
     if not service.get("name"):
         errors.append(field_errors.required(child(where, "name")))
     else:
-        errors += [field_errors.invalid(child(where, "name"), service["name"], text) for text in names.dns1035_label(service["name"])]
+        errors += Field(service, where)["name"].text(service_validation.name_check(minor))
     port = service.get("port") or {}
     if port.get("name") and port.get("number"):
         errors.append(field_errors.invalid(path, "", "cannot set both port name & port number"))

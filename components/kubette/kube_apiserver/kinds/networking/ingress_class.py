@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
+from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 _CONTROLLER_LENGTH_MAX = 250
+_DEFAULT_SHOWN_SINCE_MINOR = 36
 
 
 class IngressClassStrategy(Strategy):
@@ -43,7 +44,11 @@ class IngressClassStrategy(Strategy):
         if reference:
             group = f".{reference['apiGroup']}" if reference.get("apiGroup") else ""
             shown = f"{reference.get('kind')}{group}/{reference.get('name')}"
-        return [cells.name(obj), spec.get("controller") or "", shown, cells.age(obj, now)]
+        name = cells.name(obj)
+        is_default = meta.annotations(obj).get("ingressclass.kubernetes.io/is-default-class") == "true"
+        if is_default and self.minor >= _DEFAULT_SHOWN_SINCE_MINOR:
+            name += " (default)"
+        return [name, spec.get("controller") or "", shown, cells.age(obj, now)]
 
 
 def _class_parameters(reference: Object, path: str) -> Errors:

@@ -5,7 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared import addresses, field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
@@ -36,15 +36,22 @@ class NetworkPolicyStrategy(Strategy):
         return errors + [error for kind in spec["policyTypes"] for error in kind.one_of("Ingress", "Egress")]
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        texts = []
-        for direction, peers in (("ingress", "from"), ("egress", "to")):
-            for block in (peer["ipBlock"] for rule in Field(obj)["spec"][direction] for peer in rule[peers]):
-                for cidr in (block["cidr"], *block["except"]):
-                    texts += field_checks.cidr_warnings(cidr.value or "", cidr.path)
-        return texts
+        return addresses.cidr_warnings(_cidrs(obj), self.minor)
+
+    def validate_ratcheted(self, obj: Object) -> Errors:
+        return addresses.cidr_errors(_cidrs(obj), self.minor)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         return [cells.name(obj), cells.selector(cells.spec(obj).get("podSelector") or {}), cells.age(obj, now)]
+
+
+def _cidrs(policy: Object) -> list[Field]:
+    cidrs: list[Field] = []
+    for direction, peers in (("ingress", "from"), ("egress", "to")):
+        for rule in Field(policy)["spec"][direction]:
+            for peer in rule[peers]:
+                cidrs += [peer["ipBlock"]["cidr"], *peer["ipBlock"]["except"]]
+    return cidrs
 
 
 def _policy_port(port: Object, path: str) -> Errors:

@@ -220,7 +220,7 @@ def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Er
         errors += field_checks.one_of(resource, path, ("cpu", "memory"))
         errors += field_checks.one_of(restart, path, ("NotRequired", "RestartContainer"))
         if restart_policy == "Never" and restart != "NotRequired":
-            errors.append(field_errors.invalid(path, restart, "must be 'NotRequired' when `restartPolicy` is 'Never'"))
+            errors.append(field_errors.invalid(path, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'"))
     return errors
 
 

@@ -8,11 +8,15 @@ from typing import Any
 
 from kubette.api.pod_containers import all_containers
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
+from kubette.kube_apiserver.kinds.shared import gated_fields
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 Places = Iterator[tuple[Object, str]]
 
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
+_PROC_MOUNT_SINCE_MINOR = 33
 
 
 def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> None:
@@ -26,6 +30,30 @@ def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> N
         for holder, name in found:
             del holder[name]
         _tidy(spec)
+
+
+def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int) -> None:
+    """Drop the fields of features that have no gate here and that the release has off. `spec` is the pod spec of `obj`."""
+    if minor >= _LAST_INTRODUCTION or release_rules.is_made_from_template(obj):
+        return
+    gated_fields.drop_newer(_INTRODUCED, spec, old, minor)
+    if minor < _PROC_MOUNT_SINCE_MINOR and not _unmasked(old or {}):
+        for context in _unmasked(spec):
+            context["procMount"] = "Default"
+    if minor < label_keys.AFFINITY_SINCE_MINOR and not _terms_with_label_keys(old or {}):
+        for term in _terms_with_label_keys(spec):
+            term.pop("matchLabelKeys", None)
+            term.pop("mismatchLabelKeys", None)
+
+
+def _unmasked(spec: Object) -> list[Object]:
+    contexts = [container.get("securityContext") or {} for container in all_containers(spec)]
+    return [context for context in contexts if context.get("procMount") not in (None, "Default")]
+
+
+def _terms_with_label_keys(spec: Object) -> list[Object]:
+    terms = label_keys.affinity_terms(Field(spec))
+    return [term.value for term in terms if term["matchLabelKeys"] or term["mismatchLabelKeys"]]
 
 
 def _tidy(spec: Object) -> None:
@@ -86,3 +114,14 @@ _FIELDS: dict[str, Callable[[Object], Places]] = {
     "PodCertificateRequest": _projected("podCertificate"),
     "PodLevelResources": _in_spec("resources"),
 }
+
+_INTRODUCED: gated_fields.Introduced = {
+    31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in _CONTAINERS),
+    33: (
+        "hostUsers",
+        "securityContext.seLinuxChangePolicy",
+        "securityContext.supplementalGroupsPolicy",
+        *(f"{name}.resizePolicy" for name in _CONTAINERS),
+    ),
+}
+_LAST_INTRODUCTION = max(_INTRODUCED)

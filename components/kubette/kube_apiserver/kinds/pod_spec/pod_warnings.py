@@ -2,18 +2,37 @@
 
 from typing import Any
 
-from kubette.apimachinery.field_errors import child, key
+from kubette.api.releases import NEWEST_MINOR
+from kubette.apimachinery import meta, names
+from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
+from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Object = dict[str, Any]
 
-_CRITICAL_POD = "scheduler.alpha.kubernetes.io/critical-pod"
+_MORE_NODE_LABELS_SINCE_MINOR = 31
+_PORT_NAMES_SINCE_MINOR = 33
+_NO_GIT_REPO_SINCE_MINOR = 33
+
+_NO_SYSCTLS = 'non-functional in v1.11+; use the "sysctls" field instead'
+_DEPRECATED_ANNOTATIONS = {
+    "scheduler.alpha.kubernetes.io/critical-pod": 'non-functional in v1.16+; use the "priorityClassName" field instead',
+    "security.alpha.kubernetes.io/sysctls": _NO_SYSCTLS,
+    "security.alpha.kubernetes.io/unsafe-sysctls": _NO_SYSCTLS,
+}
+_POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
+_CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
 _DEPRECATED_NODE_LABELS = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
     "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
     "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
     "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
     "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
+}
+_MORE_DEPRECATED_NODE_LABELS = _DEPRECATED_NODE_LABELS | {
+    "app.kubernetes.io/created-by": "deprecated since v1.9",
+    "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
+    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
 }
 
 _NO_SELECTOR = "a null labelSelector results in matching no pod"
@@ -30,82 +49,174 @@ _REMOVED_VOLUMES = {
 }
 
 
-def of_template(template: Field) -> list[str]:
-    return of_spec(template["spec"], template["metadata"]["annotations"].value)
+def of_name(obj: Object, used_in: str = "Pod names and hostnames") -> list[str]:
+    problems = names.dns1123_label(meta.name(obj))
+    if not problems:
+        return []
+    advice = f"this is used in {used_in}, which can result in surprising behavior; a DNS label is recommended"
+    return [f"metadata.name: {advice}: [{' '.join(problems)}]"]
+
+
+def of_template(template: Field, minor: int = NEWEST_MINOR) -> list[str]:
+    """Return the warnings about a template or a pod."""
+    return _warnings(template["spec"], template["metadata"]["annotations"], minor)
 
 
 def of_spec(found: Field, annotations: dict[str, str] | None = None) -> list[str]:
-    """What upstream warns of in pods and templates (`pkg/api/pod/warnings.go`)."""
-    spec, path = found.value or {}, found.path
+    return _warnings(found, Field(annotations, "metadata.annotations"), NEWEST_MINOR)
+
+
+def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
+    containers = release_rules.containers(spec)
+    texts = _placement_warnings(spec, minor)
+    texts += _annotation_warnings(annotations, spec, containers)
+    texts += _volume_warnings(spec["volumes"], minor)
+    texts += _duplicates(spec["hostAliases"], "ip")
+    texts += _duplicates(spec["imagePullSecrets"], "name")
+    for secret in spec["imagePullSecrets"]:
+        if not secret["name"]:
+            texts += secret["name"].warning('invalid empty name ""')
+    for container in containers:
+        texts += _amount_warnings(container["resources"]) + _hidden_variables(container["env"])
+    texts += _port_warnings(containers, minor)
+    grace = spec["terminationGracePeriodSeconds"].otherwise(0)
+    if grace.value < 0:
+        texts += grace.warning("must be >= 0; negative values are invalid and will be treated as 1")
+    for term in label_keys.affinity_terms(spec):
+        texts += _missing_selector(term)
+    return texts + addresses.ip_warnings(release_rules.ip_addresses(spec), minor)
+
+
+def _placement_warnings(spec: Field, minor: int) -> list[str]:
+    deprecated = _MORE_DEPRECATED_NODE_LABELS if minor >= _MORE_NODE_LABELS_SINCE_MINOR else _DEPRECATED_NODE_LABELS
     texts: list[str] = []
-    selected = [label for label in spec.get("nodeSelector") or {} if label in _DEPRECATED_NODE_LABELS]
-    texts += [f"{key(child(path, 'nodeSelector'), label)}: {_DEPRECATED_NODE_LABELS[label]}" for label in selected]
-    if _CRITICAL_POD in (annotations or {}):
-        # Named from the root, also in a template.
-        critical = Field(None)["metadata"]["annotations"].entry(_CRITICAL_POD)
-        texts += critical.warning('non-functional in v1.16+; use the "priorityClassName" field instead')
-    if "topologySpreadConstraints" in spec or "affinity" in spec:
-        texts += _affinity_warnings(found)
-    texts += _volume_warnings(spec, path) + _pull_secret_warnings(spec, path)
-    texts += _duplicate_warnings(spec, path)
-    grace = spec.get("terminationGracePeriodSeconds")
-    if grace is not None and grace < 0:
-        texts.append(f"{child(path, 'terminationGracePeriodSeconds')}: must be >= 0; negative values are invalid and will be treated as 1")
+    for label in spec["nodeSelector"].value or ():
+        if label in deprecated:
+            texts += spec["nodeSelector"].entry(label).warning(deprecated[label])
+    affinity = spec["affinity"]["nodeAffinity"]
+    terms = list(affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"])
+    terms += (weighted["preference"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"])
+    for term in terms:
+        for requirement in term["matchExpressions"]:
+            texts += _deprecated_key(requirement["key"], deprecated)
+    for constraint in spec["topologySpreadConstraints"]:
+        texts += _deprecated_key(constraint["topologyKey"], deprecated) + _missing_selector(constraint)
     return texts
 
 
-def _affinity_warnings(spec: Field) -> list[str]:
-    terms = list(spec["topologySpreadConstraints"])
-    for affinity in (spec["affinity"]["podAffinity"], spec["affinity"]["podAntiAffinity"]):
-        terms += affinity["requiredDuringSchedulingIgnoredDuringExecution"]
-        terms += (weighted["podAffinityTerm"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"])
-    return [text for term in terms if not term["labelSelector"].is_set for text in term["labelSelector"].warning(_NO_SELECTOR)]
+def _deprecated_key(key: Field, deprecated: dict[str, str]) -> list[str]:
+    return key.warning(f"{key.value} is {deprecated[key.value]}") if key.value in deprecated else []
 
 
-def _volume_warnings(spec: Object, path: str) -> list[str]:
+def _missing_selector(term: Field) -> list[str]:
+    return [] if term["labelSelector"].is_set else term["labelSelector"].warning(_NO_SELECTOR)
+
+
+def _annotation_warnings(annotations: Field, spec: Field, containers: list[Field]) -> list[str]:
     texts: list[str] = []
-    for index, volume in enumerate(spec.get("volumes") or []):
-        for kind in volume.keys() & _REMOVED_VOLUMES.keys():
+    if not annotations:
+        return texts
+    for name, advice in _DEPRECATED_ANNOTATIONS.items():
+        if name in annotations.value:
+            texts += annotations.entry(name).warning(advice)
+    holders = {_POD_SECCOMP: spec}
+    holders |= {f"{_CONTAINER_SECCOMP}{container['name'].value}": container for container in containers}
+    for name, holder in holders.items():
+        if name in annotations.value and not holder["securityContext"]["seccompProfile"].is_set:
+            texts += annotations.entry(name).warning('non-functional in v1.27+; use the "seccompProfile" field instead')
+    return texts
+
+
+def _volume_warnings(volumes: Field, minor: int) -> list[str]:
+    texts: list[str] = []
+    for volume in volumes:
+        for kind in volume.value.keys() & _REMOVED_VOLUMES.keys():
+            is_still_enabled = kind == "gitRepo" and minor < _NO_GIT_REPO_SINCE_MINOR
             shown = "storageOS" if kind == "storageos" else kind
-            texts.append(f"{child(child(path, 'volumes'), index)}.{shown}: {_REMOVED_VOLUMES[kind]}")
-        projected = volume.get("projected")
-        if (projected or {}).get("sources") and not any(projected["sources"]):
-            texts.append(f'volume "{volume.get("name")}" (Projected) has no sources provided')
+            texts += volume[shown].warning("deprecated in v1.11" if is_still_enabled else _REMOVED_VOLUMES[kind])
+        sources = volume["projected"]["sources"]
+        if sources and not any(sources.value):
+            texts.append(f'volume "{volume["name"].value}" (Projected) has no sources provided')
     return texts
 
 
-def _pull_secret_warnings(spec: Object, path: str) -> list[str]:
+def _duplicates(items: Field, name: str) -> list[str]:
     texts: list[str] = []
-    names = [secret.get("name") or "" for secret in spec.get("imagePullSecrets") or []]
-    for index, name in enumerate(names):
-        where = child(child(path, "imagePullSecrets"), index)
-        if not name:
-            texts.append(f'{where}.name: invalid empty name ""')
-        if name in names[:index]:
-            texts.append(f'{where}.name: duplicate name "{name}"')
+    seen: set[str] = set()
+    for item in items:
+        field = item[name].otherwise("")
+        if field.value in seen:
+            texts += field.warning(f'duplicate {name} "{field.value}"')
+        seen.add(field.value)
     return texts
 
 
-def _duplicate_warnings(spec: Object, path: str) -> list[str]:
+def _amount_warnings(resources: Field) -> list[str]:
     texts: list[str] = []
-    for field in ("initContainers", "containers"):
-        for index, container in enumerate(spec.get(field) or []):
-            where = child(child(path, field), index)
-            seen: set[Any] = set()
-            for number, variable in enumerate(container.get("env") or []):
-                if variable.get("name") in seen:
-                    text = f'hides previous definition of "{variable.get("name")}", which may be dropped when using apply'
-                    texts.append(f"{child(child(where, 'env'), number)}: {text}")
-                seen.add(variable.get("name"))
-            ports: dict[Any, int] = {}
-            for number, port in enumerate(container.get("ports") or []):
-                pair = (port.get("containerPort"), port.get("protocol"))
-                if pair in ports:
-                    first = child(child(where, "ports"), ports[pair])
-                    texts.append(f"{child(child(where, 'ports'), number)}: duplicate port definition with {first}")
-                ports.setdefault(pair, number)
-                if port.get("hostIP") and not port.get("hostPort"):
-                    shown = " ".join(f"{name[0].upper()}{name[1:]}:{port.get(name, '')}" for name in ("name",))
-                    shown += f" HostPort:0 ContainerPort:{pair[0]} Protocol:{pair[1]} HostIP:{port['hostIP']}"
-                    texts.append(f"{child(child(where, 'ports'), number)}: hostIP set without hostPort: {{{shown}}}")
+    if not resources:
+        return texts
+    for name in ("memory", "ephemeral-storage"):
+        for side in ("limits", "requests"):
+            texts += field_checks.fractional_bytes(resources[side].entry(name))
+    return texts
+
+
+def _hidden_variables(variables: Field) -> list[str]:
+    texts: list[str] = []
+    seen: set[str] = set()
+    for variable in variables:
+        name = variable["name"].value
+        value = variable["value"].value or ""
+        # A definition such as `PATH=$(PATH):/opt` extends the previous one on purpose.
+        is_extension = f"$({name})" in value and value != f"$({name})"
+        if name in seen and not is_extension:
+            texts += variable.warning(f'hides previous definition of "{name}", which may be dropped when using apply')
+        seen.add(name)
+    return texts
+
+
+def _port_warnings(containers: list[Field], minor: int) -> list[str]:
+    ports: list[Field] = []
+    for container in containers:
+        ports += container["ports"]
+    texts: list[str] = []
+    by_number: dict[str, list[Field]] = {}
+    for port in ports:
+        if port["hostIP"] and not port["hostPort"]:
+            texts += port.warning(f"hostIP set without hostPort: {_go_text(port.value)}")
+        earlier = by_number.setdefault(f"{port['containerPort'].value}/{port['protocol'].value}", [])
+        for other in earlier:
+            if conflict := _conflict(port, other):
+                texts += port.warning(f"{conflict} port definition with {other.path}")
+        earlier.append(port)
+    if minor >= _PORT_NAMES_SINCE_MINOR:
+        texts += _duplicate_port_names(ports)
+    return texts
+
+
+def _go_text(port: Object) -> str:
+    numbers = f"HostPort:0 ContainerPort:{port.get('containerPort')}"
+    return f"{{Name:{port.get('name', '')} {numbers} Protocol:{port.get('protocol')} HostIP:{port['hostIP']}}}"
+
+
+def _conflict(port: Field, other: Field) -> str:
+    """Name the conflict between two definitions of one container port, if there is one."""
+    has_same_host_port = port["hostPort"].otherwise(0).value == other["hostPort"].otherwise(0).value
+    if has_same_host_port and port["hostIP"].otherwise("").value == other["hostIP"].otherwise("").value:
+        return "duplicate"
+    if not port["hostPort"] or not other["hostPort"]:
+        return "overlapping"
+    if has_same_host_port and bool(port["hostIP"]) != bool(other["hostIP"]):
+        return "dangerously ambiguous"
+    return ""
+
+
+def _duplicate_port_names(ports: list[Field]) -> list[str]:
+    texts: list[str] = []
+    first_paths: dict[str, str] = {}
+    for port in ports:
+        name = port["name"].value
+        first = first_paths.setdefault(name, port.path)
+        if name and first != port.path:
+            texts += port.warning(f'duplicate port name "{name}" with {first}, services and probes that select ports by name will use {first}')
     return texts

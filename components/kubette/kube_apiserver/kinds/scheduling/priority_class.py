@@ -12,6 +12,8 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 
+_POLICY_SHOWN_SINCE_MINOR = 32
+
 
 class PriorityClassStrategy(Strategy):
     rechecks_name = False
@@ -44,6 +46,13 @@ class PriorityClassStrategy(Strategy):
             errors += Field(obj)["value"].forbidden("may not be changed in an update.")
         return errors + Field(obj)["preemptionPolicy"].same_as(Field(old)["preemptionPolicy"])
 
+    def columns(self) -> list[dict[str, Any]]:
+        columns = super().columns()
+        return columns if self.minor >= _POLICY_SHOWN_SINCE_MINOR else columns[:-1]
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         default = bool(obj.get("globalDefault"))
-        return [cells.name(obj), obj.get("value") or 0, default, cells.age(obj, now), obj.get("preemptionPolicy") or ""]
+        row = [cells.name(obj), obj.get("value") or 0, default, cells.age(obj, now)]
+        if self.minor >= _POLICY_SHOWN_SINCE_MINOR:
+            row.append(obj.get("preemptionPolicy") or "")
+        return row

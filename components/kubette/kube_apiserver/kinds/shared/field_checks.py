@@ -7,6 +7,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Errors = list[FieldError]
 
@@ -67,6 +68,13 @@ def resource_amount(name: str, amount: Any, path: str) -> Errors:
         return [field_errors.invalid(path, amount, NOT_NEGATIVE)]
     if ("/" in name or name.startswith("hugepages-") or name in ("pods", "services")) and parsed.milli_value % 1000:
         return [field_errors.invalid(path, amount, "must be an integer")]
+    return []
+
+
+def fractional_bytes(amount: Field) -> list[str]:
+    """Warn of an amount such as `100m`, where `100M` was probably meant."""
+    if amount.is_set and quantity.parse(amount.value).milli_value % 1000:
+        return amount.warning(f'fractional byte value "{amount.value}" is invalid, must be an integer')
     return []
 
 

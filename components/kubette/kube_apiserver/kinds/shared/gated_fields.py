@@ -8,13 +8,27 @@ from kubette.component_base.feature_gates import FeatureGates
 Object = dict[str, Any]
 # By feature gate, paths such as `spec.devices.capacity.*.requestPolicy`: lists are passed through, `*` is every entry of a map.
 Gated = Mapping[str, tuple[str, ...]]
+# The same paths, by the first minor release that keeps them.
+Introduced = Mapping[int, tuple[str, ...]]
 
 
 def drop_disabled(gated: Gated, obj: Object, old: Object | None, features: FeatureGates) -> None:
     for gate, paths in gated.items():
-        if not features[gate] and not _places(old, paths):
-            for holder, name in _places(obj, paths):
-                del holder[name]
+        if not features[gate]:
+            _drop_unless_in_use(paths, obj, old)
+
+
+def drop_newer(introduced: Introduced, obj: Object, old: Object | None, minor: int) -> None:
+    for since, paths in introduced.items():
+        if minor < since:
+            for path in paths:
+                _drop_unless_in_use((path,), obj, old)
+
+
+def _drop_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+    if not _places(old, paths):
+        for holder, name in _places(obj, paths):
+            del holder[name]
 
 
 def _places(obj: Object | None, paths: tuple[str, ...]) -> list[tuple[Object, str]]:

@@ -5,13 +5,15 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
+
+_NAMED_LIKE_THEIR_PODS = ("Deployment", "ReplicaSet", "ReplicationController")
 
 
 def spec_of(obj: Object) -> Object:
@@ -101,16 +103,22 @@ class WorkloadStrategy(Strategy):
     def prepare_for_create(self, obj: Object, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_disabled(pod_of(obj), None, context.features)
+        feature_fields.drop_newer(obj, pod_of(obj), None, self.minor)
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None and not subresource:
             feature_fields.drop_disabled(pod_of(obj), pod_of(old), context.features)
+            feature_fields.drop_newer(obj, pod_of(obj), pod_of(old), self.minor)
         super().prepare_for_update(obj, old, subresource, context)
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
-        return pod_warnings.of_template(Field(obj)["spec"]["template"])
+        texts = pod_warnings.of_name(obj) if old is None and self.kind.kind in _NAMED_LIKE_THEIR_PODS else []
+        return texts + pod_warnings.of_template(Field(obj)["spec"]["template"], self.minor)
+
+    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+        return release_rules.validate(obj, Field(obj)["spec"]["template"]["spec"], self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]

@@ -9,6 +9,11 @@ from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
 
 Errors = list[FieldError]
 _TOKEN_LIFE_S_MIN = 600
+_TOKENS_IN_SECRETS_SINCE_MINOR = 35
+_TOKENS_IN_ATTRIBUTES = (
+    "spec.serviceAccountTokenInSecrets is unset; "
+    "if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes"
+)
 
 
 class CSIDriverStrategy(Strategy):
@@ -44,6 +49,20 @@ class CSIDriverStrategy(Strategy):
                 errors += seconds.invalid("may not specify a duration less than 10 minutes")
         modes = spec["volumeLifecycleModes"]
         return errors + [error for mode in modes for error in mode.named_as(modes).one_of("Persistent", "Ephemeral")]
+
+    def validate_ratcheted(self, obj: Object) -> Errors:
+        spec = Field(obj)["spec"]
+        in_secrets = spec["serviceAccountTokenInSecrets"]
+        if in_secrets.is_set and not spec["tokenRequests"]:
+            return in_secrets.invalid("serviceAccountTokenInSecrets is set but no tokenRequests are specified")
+        return []
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        spec = Field(obj)["spec"]
+        if self.minor < _TOKENS_IN_SECRETS_SINCE_MINOR or spec["serviceAccountTokenInSecrets"].is_set:
+            return []
+        has_new_requests = spec["tokenRequests"] and spec["tokenRequests"] != Field(old)["spec"]["tokenRequests"]
+        return [_TOKENS_IN_ATTRIBUTES] if has_new_requests else []
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]

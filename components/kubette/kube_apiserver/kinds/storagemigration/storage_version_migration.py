@@ -24,7 +24,7 @@ class StorageVersionMigrationStrategy(Strategy):
     initial_status = {}
     status_keeps_labels = True
     allow_unconditional_update = False
-    printer_columns = cells.columns("Name", "Resource")
+    printer_columns = cells.columns("Name", "Resource", "Status")
 
     def default(self, obj: Object) -> None:
         obj.setdefault("spec", {}).setdefault("resource", {}).setdefault("group", "")
@@ -48,4 +48,8 @@ class StorageVersionMigrationStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         resource = cells.spec(obj).get("resource", {})
-        return [cells.name(obj), f"{resource.get('resource', '')}.{resource.get('group', '')}".removesuffix(".")]
+        state = "Unknown"
+        for condition in cells.status(obj).get("conditions", ()):
+            if condition.get("status") == "True" and condition.get("type") in ("Running", *_ENDS):
+                state = condition["type"]
+        return [cells.name(obj), f"{resource.get('resource', '')}.{resource.get('group', '')}".removesuffix("."), state]

@@ -1,0 +1,149 @@
+"""Pure: the rules for a pod spec that hold only in some releases, or only for the fields of newer features.
+
+A stored object may break them, so they are applied through `Strategy.validate_ratcheted`.
+"""
+
+import re
+
+from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery.field_errors import FieldError
+from kubette.kube_apiserver.kinds.pod_spec import container_validation, label_keys, volume_sources
+from kubette.kube_apiserver.kinds.shared import addresses
+from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Object
+
+Errors = list[FieldError]
+
+_RELAXED_VARIABLE_NAMES_SINCE_MINOR = 32
+_RELAXED_SEARCHES_SINCE_MINOR = 33
+_ZERO_SLEEP_SINCE_MINOR = 33
+_NO_DEVICES_WITHOUT_HOST_USERS_SINCE_MINOR = 34
+_NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR = 36
+
+_VARIABLE_NAME = "[-._a-zA-Z][-._a-zA-Z0-9]*"
+_VARIABLE_NAME_TEXT = (
+    "a valid environment variable name must consist of alphabetic characters, digits, '_', '-', or '.', and must not start with a digit"
+)
+_HOSTNAME_LENGTH_MAX = 64
+_TEMPLATE_OWNERS = {
+    "v1": ("ReplicationController",),
+    "apps/v1": ("DaemonSet", "Deployment", "ReplicaSet", "StatefulSet"),
+    "batch/v1": ("CronJob", "Job"),
+}
+
+
+def is_made_from_template(obj: Object) -> bool:
+    """Whether a built-in controller made the object.
+
+    Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on making pods.
+    """
+    owner = meta.controller_of(obj)
+    return owner is not None and owner.get("kind") in _TEMPLATE_OWNERS.get(owner.get("apiVersion", ""), ())
+
+
+def validate(obj: Object, spec: Field, minor: int) -> Errors:
+    if is_made_from_template(obj):
+        return []
+    errors = container_validation.newer_restart_rules(spec, minor)
+    for container in containers(spec):
+        errors += _container(container, spec, minor)
+    if minor >= _NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR:
+        errors += _restarts_on_resize(spec["initContainers"])
+    if minor < _RELAXED_SEARCHES_SINCE_MINOR:
+        errors += _strict_searches(spec["dnsConfig"]["searches"])
+    errors += label_keys.validate(spec, minor)
+    errors += _hostname_override(spec)
+    return errors + addresses.ip_errors(ip_addresses(spec), minor)
+
+
+def containers(spec: Field) -> list[Field]:
+    return [*spec["initContainers"], *spec["containers"], *spec["ephemeralContainers"]]
+
+
+def ip_addresses(spec: Field) -> list[Field]:
+    return [*spec["dnsConfig"]["nameservers"], *(alias["ip"] for alias in spec["hostAliases"])]
+
+
+def _container(container: Field, spec: Field, minor: int) -> Errors:
+    errors: Errors = []
+    for variable in container["env"]:
+        if (reference := variable["valueFrom"]["fileKeyRef"]).is_set:
+            errors += _file_reference(reference, spec["volumes"])
+    if minor < _RELAXED_VARIABLE_NAMES_SINCE_MINOR:
+        errors += _strict_variable_names(container)
+    if minor < _ZERO_SLEEP_SINCE_MINOR:
+        errors += _zero_sleeps(container["lifecycle"], spec["terminationGracePeriodSeconds"].value, minor)
+    has_own_users = spec["hostUsers"].value is False
+    if minor >= _NO_DEVICES_WITHOUT_HOST_USERS_SINCE_MINOR and has_own_users and container["volumeDevices"]:
+        errors += container["volumeDevices"].forbidden("when `hostUsers` is false")
+    return errors
+
+
+def _file_reference(reference: Field, volumes: Field) -> Errors:
+    key = reference["key"]
+    name = reference["volumeName"].otherwise("")
+    path = reference["path"]
+    errors = key.text(names.env_name) if key else key.required()
+    errors += name.text(names.dns1123_label) if name else name.required()
+    errors += path.check(volume_sources.no_backsteps) if path else path.required()
+    volume = next((one for one in volumes if one["name"].value == name.value), None)
+    if volume is None:
+        errors.append(field_errors.not_found(name.path, name.value))
+    elif not volume["emptyDir"].is_set:
+        errors += name.invalid("referenced volume must be of type emptyDir")
+    return errors
+
+
+def _strict_variable_names(container: Field) -> Errors:
+    given = [variable["name"] for variable in container["env"]]
+    given += [source["prefix"] for source in container["envFrom"]]
+    errors: Errors = []
+    for name in given:
+        if name and not re.fullmatch(_VARIABLE_NAME, name.value):
+            errors += name.invalid(names.regex_error(_VARIABLE_NAME_TEXT, _VARIABLE_NAME, "my.env-name", "MY_ENV.NAME", "MyEnvName1"))
+    return errors
+
+
+def _zero_sleeps(lifecycle: Field, grace_period: int | None, minor: int) -> Errors:
+    text = f"must be greater than 0 and less than terminationGracePeriodSeconds ({grace_period})"
+    if minor == _ZERO_SLEEP_SINCE_MINOR - 1:
+        text += ". Enable AllowPodLifecycleSleepActionZeroValue feature gate for zero sleep."
+    errors: Errors = []
+    for hook in ("postStart", "preStop"):
+        sleep = lifecycle[hook]["sleep"]
+        if sleep.is_set and not sleep["seconds"]:
+            errors += sleep.showing(0).invalid(text)
+    return errors
+
+
+def _restarts_on_resize(init_containers: Field) -> Errors:
+    errors: Errors = []
+    for container in init_containers:
+        if container["restartPolicy"].value == "Always":
+            continue
+        for policy in container["resizePolicy"]:
+            if policy["restartPolicy"].value == "RestartContainer":
+                errors += policy["restartPolicy"].invalid("must not be set to 'RestartContainer' for non-sidecar initContainers")
+    return errors
+
+
+def _strict_searches(searches: Field) -> Errors:
+    """Refuse what later releases allow: a single dot and underscores."""
+    errors: Errors = []
+    for search in searches:
+        if search.value == "." or "_" in search.value:
+            errors += search.showing(search.value.removesuffix(".")).text(names.dns1123_subdomain)
+    return errors
+
+
+def _hostname_override(spec: Field) -> Errors:
+    name = spec["hostnameOverride"]
+    if not name.is_set:
+        return []
+    errors: Errors = []
+    for other in ("setHostnameAsFQDN", "hostNetwork"):
+        if spec[other]:
+            errors += name.forbidden(f"may not be specified when {other} is true")
+    if len(name.value) > _HOSTNAME_LENGTH_MAX:
+        errors += name.too_long(_HOSTNAME_LENGTH_MAX)
+    return errors + name.text(names.dns1123_subdomain)
