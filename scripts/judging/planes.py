@@ -78,6 +78,24 @@ class Plane:
         """Return how long no object of the story has changed."""
         return time.monotonic() - self._changed_at.get(story_name, 0.0)
 
+    async def wait_responsive(self) -> None:
+        """Wait until the garbage collector has removed a probe. It is the last controller to start, and it shows that a busy side is keeping up."""
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "absent"}
+        metadata = {"generateName": "probe-", "ownerReferences": [owner]}
+        probe = await self.client.create(resources.CONFIGMAPS, "kube-system", {"metadata": metadata})
+        watch = self.client.watch(
+            resources.CONFIGMAPS,
+            "kube-system",
+            field_selector=f"metadata.name={meta.name(probe)}",
+            resource_version=meta.resource_version(probe),
+            timeout_s=120,
+        )
+        async with watch as events:
+            async for kind, _ in events:
+                if kind == "DELETED":
+                    return
+        raise TimeoutError("a controller manager did nothing for two minutes")
+
     def objects(self, story_name: str) -> dict[Resource, list[Object]]:
         return {resource: cache.store.by_index("story", story_name) for resource, cache in self._caches.items()}
 
@@ -94,22 +112,8 @@ async def connected(server: apiserver.Server) -> AsyncIterator[Plane]:
         await factory.wait_synced()
         for resource, obj in story.shared_objects():
             await client.create(resource, "", obj)
-        await _wait_for_controllers(client)
+        await plane.wait_responsive()
         try:
             yield plane
         finally:
             await scope.cancel()
-
-
-async def _wait_for_controllers(client: Client) -> None:
-    """The garbage collector is the last to start, because it first lists every kind."""
-    owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "absent"}
-    probe = await client.create(resources.CONFIGMAPS, "kube-system", {"metadata": {"name": "probe", "ownerReferences": [owner]}})
-    since = meta.resource_version(probe)
-    async with client.watch(
-        resources.CONFIGMAPS, "kube-system", field_selector="metadata.name=probe", resource_version=since, timeout_s=120
-    ) as events:
-        async for kind, _ in events:
-            if kind == "DELETED":
-                return
-    raise TimeoutError("the controller manager did not start within two minutes")

@@ -32,7 +32,7 @@ SUBJECTS: dict[str, Callable[[Story, int], None]] = {
 }
 QUIET_S = 2.5  # longer than the controllers' batching, and than the periods that `planes.py` sets
 PATIENCE_S = 25.0  # longer than the scheduler's longest back-off and the period of the pod garbage collector
-RESTLESS_AFTER_S = 120.0
+RESTLESS_AFTER_S = 300.0
 POLL_S = 0.25
 
 
@@ -101,18 +101,26 @@ async def _difference_at_rest(story_name: str, ours: Plane, real: Plane, just_cr
     deadline = time.monotonic() + RESTLESS_AFTER_S
     while time.monotonic() < deadline:
         await asyncio.sleep(POLL_S)
-        quiet_s = min(ours.quiet_s(story_name), real.quiet_s(story_name))
-        if quiet_s < QUIET_S:
+        if _quiet_s(story_name, ours, real) < QUIET_S:
             continue
+        is_overdue = _quiet_s(story_name, ours, real) > PATIENCE_S
+        if is_overdue:
+            # On an overloaded machine, a side may be quiet only because it has not had a turn.
+            await asyncio.gather(ours.wait_responsive(), real.wait_responsive())
+            await asyncio.sleep(QUIET_S)
         our_lines = Counter(outlines.lines(ours.objects(story_name), just_created).values())
         real_lines = Counter(outlines.lines(real.objects(story_name), just_created).values())
         if our_lines == real_lines:
             return []
-        if quiet_s > PATIENCE_S:
+        if is_overdue and _quiet_s(story_name, ours, real) > PATIENCE_S:
             only_ours = [f"  ours {line}" for line in sorted((our_lines - real_lines).elements())]
             only_real = [f"  real {line}" for line in sorted((real_lines - our_lines).elements())]
             return only_ours + only_real
     return [f"  {'ours' if ours.quiet_s(story_name) < real.quiet_s(story_name) else 'real'} never came to rest"]
+
+
+def _quiet_s(story_name: str, *planes: Plane) -> float:
+    return min(plane.quiet_s(story_name) for plane in planes)
 
 
 async def _response(plane: Plane, story_name: str, step: Step) -> str:
