@@ -185,6 +185,10 @@ async def test_services_and_addresses(api, minor):
         answer = await create(api, path, spec)
         assert ("must not have bits set beyond the prefix length" in answer.body.get("message", "")) == (minor >= 36)
         assert len(answer.warnings) == (minor == 35)
+    endpoints = {"metadata": {"name": "e"}, "subsets": [{"addresses": [{"ip": "::ffff:192.0.2.1"}]}]}
+    mapped = await api("POST", f"{CORE}/endpoints", endpoints)
+    assert mapped.status == (422 if minor >= 36 else 201)
+    assert ("non-standard IP address" in str(mapped.warnings)) == (minor == 35)
     zeros = await create(api, services, web | {"externalIPs": ["192.0.2.05"]}, "d")
     assert ("must not have leading 0s" in zeros.body["message"]) == (minor >= 36)
 
@@ -239,3 +243,15 @@ async def test_tables(api, minor):
     classes = "/apis/networking.k8s.io/v1/ingressclasses"
     await create(api, classes, {"controller": "example.com/a"}, annotations={"ingressclass.kubernetes.io/is-default-class": "true"})
     assert (await table(api, classes))["Name"] == ("a (default)" if minor >= 36 else "a")
+
+
+@pytest.mark.parametrize("minor", [36])
+async def test_a_template_may_leave_out_what_a_pod_needs(api, minor):
+    on_host = pod(ports=[{"containerPort": 80}]) | {"hostNetwork": True}
+    template = (await create(api, f"{APPS}/daemonsets", workload(on_host))).body["spec"]["template"]
+    assert "hostPort" not in template["spec"]["containers"][0]["ports"][0]
+    assert (await create(api, f"{CORE}/pods", on_host)).body["spec"]["containers"][0]["ports"][0]["hostPort"] == 80
+
+    no_reference = pod() | {"volumes": [{"name": "v", "image": {"pullPolicy": "Never"}}]}
+    assert (await create(api, f"{APPS}/deployments", workload(no_reference))).status == 201
+    assert "image.reference: Required value" in (await create(api, f"{CORE}/pods", no_reference, "b")).body["message"]

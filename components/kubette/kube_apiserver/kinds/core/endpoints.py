@@ -7,6 +7,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
@@ -39,6 +40,12 @@ class EndpointsStrategy(Strategy):
                     errors += port["appProtocol"].text(names.qualified_name)
         return errors
 
+    def validate_ratcheted(self, obj: Object) -> Errors:
+        return ip_errors(_ips(obj), self.minor)
+
+    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+        return ip_warnings(_ips(obj), self.minor)
+
     def cells(self, obj: Object, now: float) -> list[Any]:
         addresses: list[str] = []
         count = 0
@@ -55,6 +62,13 @@ class EndpointsStrategy(Strategy):
         if count > 3:
             text += f" + {count - 3} more..."
         return [cells.name(obj), text or "<none>", cells.age(obj, now)]
+
+
+def _ips(endpoints: Object) -> list[Field]:
+    ips: list[Field] = []
+    for subset in Field(endpoints)["subsets"]:
+        ips += (address["ip"] for address in (*subset["addresses"], *subset["notReadyAddresses"]))
+    return ips
 
 
 def _endpoint_address(address: Object, path: str) -> Errors:

@@ -121,6 +121,7 @@ class PodStrategy(Strategy):
         errors = spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
+        errors += _images_without_reference(spec["volumes"])
         errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 
@@ -229,6 +230,12 @@ def _tokens_without_account(volumes: Field) -> list[FieldError]:
     """Projected tokens need an account; admission has set one by now if there is any."""
     tokens = (source["serviceAccountToken"] for volume in volumes for source in volume["projected"]["sources"])
     return [error for token in tokens if token.is_set for error in token.forbidden("must not be specified when serviceAccountName is not set")]
+
+
+def _images_without_reference(volumes: Field) -> list[FieldError]:
+    """A template may leave the reference out, for admission to fill it in."""
+    images = (volume["image"] for volume in volumes if volume["image"].is_set)
+    return [error for image in images if not image["reference"] for error in image["reference"].required()]
 
 
 def _deadline(wanted: Field, current: int | None) -> list[FieldError]:

@@ -361,14 +361,14 @@ def _ports(ports: list[Object], path: str) -> Errors:
 
 
 def ports_on_the_host(spec: Object, path: str) -> Errors:
-    """In the host's network a container's port is the host's."""
+    """In the host's network a container's port is the host's. A template may leave it out, and its pods get it as a default."""
     errors: Errors = []
     for index, container in enumerate(spec.get("containers") or [] if spec.get("hostNetwork") else []):
         for number, port in enumerate(container.get("ports") or []):
-            if (port.get("hostPort") or 0) != port.get("containerPort"):
+            if port.get("hostPort") and port["hostPort"] != port.get("containerPort"):
                 where = f"{child(child(path, 'containers'), index)}.ports[{number}].hostPort"
                 text = "must match `containerPort` when `hostNetwork` is true"
-                errors.append(field_errors.invalid(where, port.get("hostPort") or 0, text))
+                errors.append(field_errors.invalid(where, port["hostPort"], text))
     return errors
 
 

@@ -25,10 +25,9 @@ def default_pod_spec(spec: Object) -> None:
     account = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if account:
         spec["serviceAccountName"] = spec["serviceAccount"] = account
-    host_network = bool(spec.get("hostNetwork"))
     for name in ("initContainers", "containers", "ephemeralContainers"):
         for container in spec.get(name) or []:
-            default_container(container, host_network and name != "ephemeralContainers")
+            default_container(container)
     for volume in spec.get("volumes") or []:
         default_volume(volume)
     overhead = spec.get("overhead")
@@ -42,6 +41,8 @@ def default_pod(pod: Object) -> None:
     default_pod_spec(spec)
     spec.setdefault("enableServiceLinks", True)
     for container in without_ephemeral(spec):
+        if spec.get("hostNetwork"):
+            default_container(container, host_network=True)
         resources = container.get("resources") or {}
         limits = resources.get("limits")
         if limits:

@@ -45,7 +45,6 @@ _REQUIRED: dict[str, tuple[str, ...]] = {
     "azureDisk": ("diskName", "diskURI"),
     "storageos": ("volumeName",),
     "scaleIO": ("gateway", "system", "volumeName"),
-    "image": ("reference",),
     "local": ("path",),
 }
 _NAMED_SECRET = frozenset({"cinder", "storageos"})
