@@ -36,6 +36,7 @@ class ResourceQuotaController:
         )
         self._quotas.add_handler(Handler(self._controller.enqueue, self._quota_updated))
         self._caches: dict[str, Informer] = {}  # of the kinds that some quota counts, by group-resource
+        self._removed: set[str] = set()  # kinds that were counted and then ceased to be served
         self._monitors: dict[str, asyncio.Task[None]] = {}
         self._kinds = context.served_kinds()
         self._kinds.on_change(self._kinds_changed)
@@ -77,7 +78,8 @@ class ResourceQuotaController:
         caches = {name: self._caches.get(name) or self._follow(name) for name in sorted(usage.needed_resources(hard))}
         filled = {name: cache for name, cache in caches.items() if cache is not None and cache.has_synced}
         contents = {name: cache.store.by_index(NAMESPACE, meta.namespace(quota)) for name, cache in filled.items()}
-        unknown = [name for name in caches if name not in filled]
+        # A kind that never existed has no usage. One that has been removed has no objects left.
+        unknown = [name for name, cache in caches.items() if name not in filled and (cache is not None or name not in self._removed)]
         found = {"hard": hard, "used": usage.used(quota, contents, unknown, self._context.clock.wall())}
         if found != {"hard": objects.status(quota).get("hard") or {}, "used": objects.status(quota).get("used") or {}}:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
@@ -108,6 +110,7 @@ class ResourceQuotaController:
     def _kinds_changed(self) -> None:
         for name in [name for name, cache in self._caches.items() if cache.resource != self._served(name)]:
             del self._caches[name]
+            self._removed.add(name)
             self._monitors.pop(name).cancel()
         self._enqueue_all()
 
