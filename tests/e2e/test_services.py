@@ -218,3 +218,8 @@ def test_session_affinity_keeps_a_client_at_its_backend(web: Kubectl) -> None:
     answers = web.exec("client-node01", f"for i in 1 2 3 4 5 6 7 8 9 10; do curl -s -m 20 http://{address}; done", timeout_s=210).split()
     assert len(answers) == 10
     assert len(set(answers)) == 1
+
+
+@pytest.mark.any_style
+def test_kube_proxy_keeps_half_closed_connections_tracked_for_an_hour(cluster):
+    eventually(lambda: cluster.on("node01", "cat", "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait") == "3600\n")

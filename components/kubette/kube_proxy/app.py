@@ -14,7 +14,7 @@ from kubette.client.rest import Client
 from kubette.component_base import health, http_server, logs, metrics, process_metrics, version
 from kubette.component_base.run import StartupError
 from kubette.component_base.slis import Slis
-from kubette.kube_proxy import config, iptables
+from kubette.kube_proxy import config, conntrack, iptables
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables
@@ -43,6 +43,8 @@ async def serve(options: Any) -> None:
         if settings.cleanup:
             await backend.cleanup()
             return
+        if not isinstance(backend, Userspace):
+            conntrack.apply(settings.conntrack_timeouts_s)
         try:
             client_config = kubeconfig.load(settings.kubeconfig)
         except kubeconfig.KubeconfigError as error:

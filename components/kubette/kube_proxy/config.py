@@ -1,7 +1,8 @@
 """The flags of kube-proxy and its KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1)."""
 
 import os
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.component_base import config_file, feature_gates, logs, version
@@ -9,7 +10,7 @@ from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import node_port_addresses
+from kubette.kube_proxy import conntrack, node_port_addresses
 
 _MODES = ("", "iptables", "nftables", "userspace")
 
@@ -26,9 +27,7 @@ _FIELDS: dict[str, Any] = {
     "bindAddressHardFail": _NOTHING,
     "clientConnection": {"kubeconfig": _ANY, **dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING)},
     "configSyncPeriod": (*_NOTHING, "15m0s", "15m"),
-    "conntrack": dict.fromkeys(
-        ("maxPerCore", "min", "tcpBeLiberal", "tcpCloseWaitTimeout", "tcpEstablishedTimeout", "udpStreamTimeout", "udpTimeout"), _NOTHING
-    ),
+    "conntrack": {**dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING), **{timeout.field: _ANY for timeout in conntrack.TIMEOUTS}},
     "detectLocal": dict.fromkeys(("bridgeInterface", "interfaceNamePrefix"), _NOTHING),
     "detectLocalMode": ("", "ClusterCIDR"),
     "enableProfiling": _NOTHING,
@@ -63,6 +62,7 @@ class Config:
     features: FeatureGates
     localhost_node_ports: bool = True
     node_port_addresses: tuple[str, ...] = ()
+    conntrack_timeouts_s: Mapping[str, float] = field(default_factory=dict)
 
 
 def flag_set() -> FlagSet:
@@ -79,6 +79,8 @@ def flag_set() -> FlagSet:
     flags.bool("masquerade-all", help="SNAT all traffic sent via Service cluster IPs.")
     flags.duration("iptables-min-sync-period", 1.0, "The minimum period between iptables rule resyncs.")
     flags.duration("iptables-sync-period", 30.0, "How often a failed or waiting sync is reported as unhealthy (twice this).")
+    for timeout in conntrack.TIMEOUTS:
+        flags.duration(timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is.")
     flags.bool("cleanup", help="If true cleanup iptables rules and exit.")
     flags.int("v", 0, "number for the log level verbosity", "v")
     return flags
@@ -128,7 +130,19 @@ def load(options: Any) -> Config:
         features,
         (document.get("iptables") or {}).get("localhostNodePorts") is not False,
         tuple(addresses),
+        _conntrack_timeouts(document.get("conntrack") or {}, options),
     )
+
+
+def _conntrack_timeouts(section: dict[str, Any], options: Any) -> dict[str, float]:
+    seconds = {}
+    for timeout in conntrack.TIMEOUTS:
+        text = section.get(timeout.field)
+        try:
+            seconds[timeout.sysctl] = getattr(options, timeout.flag.replace("-", "_")) if text is None else parse_duration(str(text))
+        except ValueError as error:
+            raise StartupError(f"failed complete: failed to decode: conntrack.{timeout.field}: {error}") from None
+    return seconds
 
 
 def _unused(document: dict[str, Any], table: dict[str, Any], prefix: str) -> tuple[list[str], list[str]]:

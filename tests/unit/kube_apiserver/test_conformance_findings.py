@@ -94,3 +94,20 @@ async def test_null_is_a_key_of_a_list_in_an_apply(api):
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a"}, "secrets": [{"name": None}], "imagePullSecrets": [{}]}
     got = await api("PATCH", f"{CORE}/serviceaccounts/a", account, content_type="application/apply-patch+yaml", query={"fieldManager": "a"})
     assert (got.status, got.body["secrets"], got.body["imagePullSecrets"]) == (201, [{}], [{}])
+
+
+async def test_a_binding_clears_what_the_scheduler_wrote_before(api):
+    await api("POST", f"{CORE}/pods", pod())
+    status = {"nominatedNodeName": "n1", "conditions": [{"type": "PodScheduled", "status": "False", "observedGeneration": 1}]}
+    await api("PATCH", f"{CORE}/pods/a/status", {"status": status}, content_type=STRATEGIC)
+    await api("POST", f"{CORE}/pods/a/binding", {"metadata": {"name": "a"}, "target": {"name": "n1"}})
+    bound = (await api("GET", f"{CORE}/pods/a")).body["status"]
+    assert "nominatedNodeName" not in bound
+    assert (bound["conditions"][0]["status"], bound["conditions"][0].get("observedGeneration")) == ("True", None)
+
+
+async def test_a_scoped_quota_may_limit_extended_resources_and_counts(api):
+    spec = {"scopes": ["NotBestEffort"], "hard": {"requests.example.com/gpu": "1", "count/pods": "1"}}
+    assert (await api("POST", f"{CORE}/resourcequotas", {"metadata": {"name": "a"}, "spec": spec})).status == 201
+    spec["hard"] = {"requests.ephemeral-storage": "1Gi"}
+    assert (await api("POST", f"{CORE}/resourcequotas", {"metadata": {"name": "b"}, "spec": spec})).status == 422

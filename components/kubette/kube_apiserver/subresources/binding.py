@@ -7,6 +7,7 @@ from kubette.apimachinery import field_errors, meta, status
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.kinds.core import pod_status
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
 
@@ -71,6 +72,8 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
             if values:
                 meta.metadata(pod)[key] = {**(meta.metadata(pod).get(key) or {}), **values}
         _set_scheduled(pod, call.core.now())
+        if call.resource.minor >= pod_status.NO_NOMINATION_WHEN_BOUND_SINCE_MINOR:
+            pod["status"].pop("nominatedNodeName", None)
         return pod
 
     await persist.update(call, change, dry_run)
@@ -88,7 +91,7 @@ def _set_scheduled(pod: Object, now: str) -> None:
             if one.get("status") != "True":
                 one["lastTransitionTime"] = now
             one["status"] = "True"
-            for field in ("reason", "message"):
+            for field in ("reason", "message", "observedGeneration"):
                 one.pop(field, None)
             return
-    conditions.append({"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": now})
+    conditions.append({"type": "PodScheduled", "status": "True", "lastTransitionTime": now})

@@ -12,20 +12,7 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
-_OF_PODS = frozenset(
-    [
-        "pods",
-        "cpu",
-        "memory",
-        "ephemeral-storage",
-        "requests.cpu",
-        "requests.memory",
-        "requests.ephemeral-storage",
-        "limits.cpu",
-        "limits.memory",
-        "limits.ephemeral-storage",
-    ]
-)
+_OF_PODS = frozenset(["pods", "cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"])
 _SCOPES = {
     "Terminating": _OF_PODS,
     "NotTerminating": _OF_PODS,
@@ -59,9 +46,15 @@ class ResourceQuotaStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        hard = set(spec["hard"].value or ())
+        # Scopes restrict only the standard names, not those of extended resources or object counts.
+        hard = {name for name in spec["hard"].value or () if "/" not in name}
         errors = spec["hard"].check(_amounts) + (_selector(spec, hard) if spec["scopeSelector"].is_set else [])
         return errors + _scopes(spec["scopes"], hard)
+
+    def validate_change(self, obj: Object, old: Object) -> Errors:
+        """An earlier kubette accepted scopes on ephemeral storage. Those quotas must stay updatable."""
+        tolerated = {str(error) for error in self.validate_spec(old)}
+        return [error for error in super().validate_change(obj, old) if str(error) not in tolerated]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec, before = Field(obj)["spec"], Field(old)["spec"]
