@@ -121,12 +121,12 @@ def cronjob(story: Story, length: int) -> None:
 def autoscaler(story: Story, length: int) -> None:
     """The target is a paused Deployment that selects a fixed set of pods. So only the story changes the metrics, and no feedback does."""
     dice = story.dice
-    story.add_node("a")
+    node = story.add_node("a")
     pods = [f"pod-{number}" for number in range(dice.randint(1, 4))]
     pod_level = story.maybe(0.25, resources={"requests": {"cpu": "400m", "memory": "200Mi"}})
     for name in pods:
         metadata = {"name": name, "labels": {"app": "main"}}
-        spec = story.pod_spec(requests={"cpu": "200m", "memory": "100Mi"}, **pod_level)
+        spec = story.pod_spec(requests={"cpu": "200m", "memory": "100Mi"}, nodeName=node, **pod_level)
         story.setting.append(Create(resources.PODS, {"metadata": metadata, "spec": spec}))
         if dice.random() < 0.85:
             story.setting.append(Create(POD_METRICS, {"metadata": metadata, **_usage(story)}))
