@@ -71,7 +71,7 @@ def read_report(report: list[dict[str, Any]]) -> list[Result]:
         state = spec["State"]
         message = spec.get("Failure", {}).get("Message", "")
         if spec["LeafNodeType"] != "It":
-            if state not in ("passed", "skipped"):
+            if state not in ("passed", "skipped", "interrupted"):
                 results.append(Result(spec["LeafNodeType"], state, message))
         elif spec.get("NumAttempts"):  # A test that the selection left out was never attempted.
             results.append(Result(_name(spec), state, message))
