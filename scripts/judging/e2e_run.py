@@ -135,6 +135,7 @@ def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str,
         "no-color",
     ]
     suite_flags = [f"--kubeconfig={cluster.kubeconfig}", f"--kubectl-path={suite.kubectl}", "--provider=skeleton"]
+    suite_flags.append(f"--num-nodes={_schedulable_nodes(cluster)}")  # Without it, the tests that need two nodes skip themselves.
     _say(f"Running the {phase} tests. Their output goes to {log}.")
     with log.open("w") as sink:
         command = _command(suite, procs, ginkgo_flags, suite_flags)
@@ -148,6 +149,11 @@ def _run_phase(suite: Suite, cluster: Cluster, selection: Selection, phase: str,
         return e2e_results.read_report(json.loads(report.read_text()))
     except (FileNotFoundError, ValueError):
         raise SuiteError(f"the suite ended with code {process.returncode} and left no report; see {log}") from None
+
+
+def _schedulable_nodes(cluster: Cluster) -> int:
+    nodes = cluster.kubectl.json("get", "nodes")["items"]
+    return sum(not node["spec"].get("taints") for node in nodes)
 
 
 def _wait(process: subprocess.Popen[bytes], log: Path) -> None:

@@ -68,7 +68,6 @@
 - reason: kubette does not allocate devices (dynamic resource allocation).
   tests:
     - "[sig-api-machinery] ResourceQuota should create a ResourceQuota and capture the life of a ResourceClaim [FeatureGate:DynamicResourceAllocation] [DRA]"
-    - "[sig-node] [DRA] ResourceSlice Controller creates slices"
     - "[sig-node] [DRA] control plane must apply per-node permission checks"
     - "[sig-node] [DRA] control plane must be impossible for a node ServiceAccount to update the non-node ResourceClaim.Status.Devices once allocated [FeatureGate:DRAResourceClaimDeviceStatus] [Beta]"
     - "[sig-node] [DRA] control plane must be possible for a control-plane ServiceAccount to update the ResourceClaim.Status.Devices once allocated [FeatureGate:DRAResourceClaimDeviceStatus] [Beta]"
