@@ -1,6 +1,7 @@
 """`--runtime containerd`: the tests of pods, logs, exec, probes and volumes once more, on Debian's containerd and runc; then upstream's own node programs."""
 
 import json
+import os
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -25,7 +26,8 @@ def cluster(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     pid = made.status()["pid"]
     yield made
     made.remove()
-    assert not list(Path("/sys/fs/cgroup").rglob(f"kubette-containerd-{pid}"))
+    # Unlike rglob, os.walk passes over the cgroups that other clusters remove meanwhile.
+    assert not [parent for parent, names, _ in os.walk("/sys/fs/cgroup") if f"kubette-containerd-{pid}" in names]
 
 
 storage_class = volumes.storage_class
