@@ -185,7 +185,8 @@ async def test_a_list_and_its_watch_give_the_later_list(apis: tuple[Api, Api]) -
         if name == "last":
             break
     _, after = await second("GET", f"{MAPS}?{query}")
-    assert seen == {one["metadata"]["name"]: one for one in after["items"]}
+    # Only the objects of a watch name their kind.
+    assert seen == {one["metadata"]["name"]: {"kind": "ConfigMap", "apiVersion": "v1", **one} for one in after["items"]}
     assert ("DELETED", "w1") in types  # it left the selection
     assert ("MODIFIED", "w0") in types
 
