@@ -634,3 +634,49 @@
   answer: "0"
 - cel: false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false || false
   answer: "false"
+- cel: "a.b(c, 1[0] + -2"
+  answer: "1:17: Syntax error: missing ')' at '<EOF>'"
+- cel: "{a: 1, ?b [1]}"
+  answer: "1:14: Syntax error: mismatched input '}' expecting ':'"
+- cel: "a.B{x: 1, ?: 2}"
+  answer: "1:5: unsupported ident kind\n1:12: Syntax error: mismatched input ':' expecting {IDENTIFIER, ESC_IDENTIFIER}"
+- cel: "a ? b.? : c"
+  answer: "1:9: Syntax error: extraneous input ':' expecting {IDENTIFIER, ESC_IDENTIFIER}\n1:12: Syntax error: mismatched input '<EOF>' expecting ':'"
+- cel: "f(1 +, 2 *, 3)"
+  answer: "1:6: Syntax error: extraneous input ',' expecting {'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}\n1:11: Syntax error: extraneous input ',' expecting {'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
+- cel: "!!* a"
+  answer: "1:3: Syntax error: extraneous input '*' expecting {'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
+- cel: --
+  answer: "1:3: Syntax error: no viable alternative at input '-'\n1:3: Syntax error: mismatched input '<EOF>' expecting {'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
+- cel: "!-a"
+  answer: "1:3: Syntax error: no viable alternative at input '-a'"
+- cel: .true
+  answer: "1:2: Syntax error: mismatched input 'true' expecting IDENTIFIER"
+- cel: a. null
+  answer: "1:4: Syntax error: no viable alternative at input '. null'"
+- cel: "[1,,]"
+  answer: "1:4: Syntax error: extraneous input ',' expecting ']'"
+- cel: a & b | c
+  answer: "1:3: Syntax error: token recognition error at: '& '\n1:5: Syntax error: mismatched input 'b' expecting <EOF>\n1:7: Syntax error: token recognition error at: '| '"
+- cel: "'\\q' + `a"
+  answer: "1:1: Syntax error: token recognition error at: ''\\q'\n1:4: Syntax error: token recognition error at: '' + `a'\n1:10: Syntax error: mismatched input '<EOF>' expecting {'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
+- cel: b'\u0041'
+  answer: "1:1: unable to unescape string"
+- cel: "'\\ud800'"
+  answer: "1:1: invalid unicode code point"
+- cel: a.`b-c`
+  answer: "1:3: unsupported syntax: '`'"
+- cel: if + 99999999999999999999
+  answer: "1:1: reserved identifier: if\n1:6: invalid int literal"
+- cel: "{if"
+  answer: "1:4: Syntax error: mismatched input '<EOF>' expecting ':'"
+- cel: 1e999
+  answer: "1:1: invalid double literal"
+- cel: r'''a\''' + '\x41\101\u00e9'
+  answer: "\"a\\\\AAé\""
+- cel: br'\x' + b'\xff\377' == b''
+  answer: "false"
+- cel: "[a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,a.,]"
+  answer: "1:4: Syntax error: no viable alternative at input '.,'"
+- cel: "a b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b b "
+  answer: "-1:0: error recovery token lookahead limit exceeded: 256\n1:3: Syntax error: mismatched input 'b' expecting <EOF>"

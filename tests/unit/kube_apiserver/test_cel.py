@@ -74,7 +74,7 @@ import asyncio, pathlib, sys
 from harness import api_in_process
 async def write():
     async with api_in_process.serving(pathlib.Path({str(tmp_path)!r})):
-        print([name for name in sys.modules if name.startswith(("kubette.api.cel", "cel_expr_python", "re2"))])
+        print([name for name in sys.modules if name.startswith(("kubette.api.cel", "re2"))])
 asyncio.run(write())
 """
     assert subprocess.check_output([sys.executable, "-c", script], cwd=Path(__file__).parents[2], text=True) == "[]\n"

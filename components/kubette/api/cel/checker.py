@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from kubette.api.cel import deep_syntax, macros, schemas, syntax, types
+from kubette.api.cel import macros, schemas, syntax, types
 from kubette.api.cel.library import table
 from kubette.api.cel.library.overload import Overload
 from kubette.api.cel.syntax import Aggregate, Bind, Call, CompileError, Entry, Literal, Loop, Name, Node, Select
@@ -57,7 +57,7 @@ class Checked:
 
 def check(text: str, environment: Environment) -> Checked:
     """Raises CompileError."""
-    found = Checked(macros.expand(text, deep_syntax.parse(text), environment.minor, environment.has_bind))
+    found = Checked(macros.expand(text, syntax.parse(text), environment.minor, environment.has_bind))
     checker = _Checker(environment, found)
     checker.node(found.tree, environment.variables)
     if checker.issues:
