@@ -18,15 +18,15 @@ from typing import Any, NamedTuple
 
 from benchmarks import hurt_cluster, table
 from benchmarks.hurt_cluster import until
-from kubette.cli.chaos.api import Chaos, ChaosError
-from kubette.cli.check import processes, site
-from kubette.cli.check.api_server import ApiServer
-from kubette.cli.check.etcd_server import EtcdServer
-from kubette.cli.check.servers import NoAnswer, Server
-from kubette.cli.errors import CommandError
 from kubette.client import resources, rest
+from kubette.cluster.errors import CommandError
 from kubette.etcd_client import EtcdError
 from kubette.stdx.tasks import Scope
+from kubette.tools.chaos.api import Chaos, ChaosError
+from kubette.tools.check import processes, site
+from kubette.tools.check.api_server import ApiServer
+from kubette.tools.check.etcd_server import EtcdServer
+from kubette.tools.check.servers import NoAnswer, Server
 
 WRITE_EVERY_S = 0.05
 API_CLIENTS = 6  # each with its own connections, which the load balancer spreads

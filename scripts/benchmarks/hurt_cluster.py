@@ -13,10 +13,10 @@ from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from kubette.cli.check import history, recorder, report, verdict
-from kubette.cli.errors import CommandError
 from kubette.client import rest
+from kubette.cluster.errors import CommandError
 from kubette.machines import layout
+from kubette.tools.check import history, recorder, report, verdict
 
 NAME = "bench"
 PAUSE_S = 0.2  # between two calls of a recording client: six clients make some 30 calls a second

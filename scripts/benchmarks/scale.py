@@ -9,11 +9,11 @@ from benchmarks import control_planes
 from benchmarks.apiserver import Row
 from harness import apiserver
 from kubette.api import hollow_nodes
-from kubette.cli import hollow_nodes as hollow_phase
-from kubette.cli.progress import Progress
-from kubette.cli.scale_test import load, steps
 from kubette.client import kubeconfig
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import hollow_nodes as hollow_phase
 from kubette.component_base import config_file, shipped_files
+from kubette.tools.scale_test import load, steps
 
 
 async def _figures(is_real: bool, nodes: int, file: str) -> list[tuple[Row, float]]:

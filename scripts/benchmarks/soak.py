@@ -20,11 +20,11 @@ from typing import NamedTuple
 import psutil
 
 from benchmarks import hurt_cluster, table
-from kubette.cli.chaos import journal
-from kubette.cli.chaos.api import Chaos, ChaosError
-from kubette.cli.check import site
 from kubette.client import resources, rest
+from kubette.cluster import fault_journal
 from kubette.machines import client, layout
+from kubette.tools.chaos.api import Chaos, ChaosError
+from kubette.tools.check import site
 
 ROUNDS, COUNTS = 24, 3  # counts that stand for one moment
 ROUND_S_MIN = 20.0
@@ -125,7 +125,7 @@ def measure(duration_s: float, seed: int) -> bool:
                 counts.append((time.monotonic() - began, now := count(place)))
                 megabytes, descriptors = sum(use.megabytes for use in now.values()), sum(use.descriptors for use in now.values())
                 print(f"after {counts[-1][0]:5.0f} s: {len(now)} processes, {megabytes:.0f} MB, {descriptors} descriptors", flush=True)
-        hits = Counter(entry["fault"] for entry in journal.read(place) if entry["event"] == journal.HIT)
+        hits = Counter(entry["fault"] for entry in fault_journal.read(place) if entry["event"] == fault_journal.HIT)
         print(
             f"\n{hits.total()} faults hit ({', '.join(f'{number} {kind}' for kind, number in hits.most_common())}); {len(failures)} storms failed\n"
         )

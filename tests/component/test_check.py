@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from harness import apiserver
-from kubette.cli.check import copies
 from kubette.client import kubeconfig, rest
 from kubette.etcd_client import Client
+from kubette.tools.check import copies
 
 pytestmark = pytest.mark.slow
 

@@ -20,8 +20,8 @@ from harness.eventually import eventually
 from harness.ports import free_port
 from kubette.client import kubeconfig, rest
 from kubette.machines import layout, spec
-from kubette.machines.local_path import plan
-from kubette.machines.local_path.provisioner import Provisioner
+from kubette.machines.gateway.local_path import plan
+from kubette.machines.gateway.local_path.provisioner import Provisioner
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "kubectl", "openssl")]
 

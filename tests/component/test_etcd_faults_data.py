@@ -19,9 +19,9 @@ from harness.etcd_calls import CallError, Calls, insist
 from harness.etcd_clients import Bank, Clients, Watcher, history_by_reads
 from harness.etcd_cluster import ELECTION_S, LOOK_S, WAIT_S, Cluster
 from harness.etcd_processes import OURS
-from kubette.cli.check import watch_checks
-from kubette.cli.check.watch_checks import Event
 from kubette.etcd_api import rpc_pb2 as pb
+from kubette.tools.check import watch_checks
+from kubette.tools.check.watch_checks import Event
 
 pytestmark = pytest.mark.slow
 FIRST, LAST = b"w", b"x"  # the range that is watched

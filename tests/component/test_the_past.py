@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from harness import apiserver, judges
-from kubette.cli.at import server
-from kubette.cli.at.past import Past, RevisionError, newest_revision
 from kubette.client import kubeconfig, resources, rest
+from kubette.tools.at import server
+from kubette.tools.at.past import Past, RevisionError, newest_revision
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
 

@@ -15,9 +15,9 @@ from playwright.sync_api import WebSocketRoute, expect
 
 from harness import page as pages
 from harness.cluster import Cluster
-from kubette.cli.ui import actions, server, summaries
 from kubette.component_base import version
 from kubette.machines import layout, spec
+from kubette.tools.ui import actions, server, summaries
 
 
 @pytest.fixture(scope="module")

@@ -11,9 +11,9 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
-from kubette.cli.chaos import journal
-from kubette.cli.chaos.api import Chaos, ChaosError
+from kubette.cluster import fault_journal
 from kubette.machines import layout
+from kubette.tools.chaos.api import Chaos, ChaosError
 
 pytestmark = [pytest.mark.style("kubeadm"), pytest.mark.needs("curl")]
 
@@ -62,7 +62,7 @@ def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(cluster: 
         assert (listed["id"], listed["machines"], listed["peers"]) == (fault.id, ["node01"], ["node02"])
         assert "is in force: kubette chaos partition w1 / w2" in cluster("status")
     assert from_pod() == 0
-    assert [line["event"] for line in journal.read(chaos.place)[-2:]] == ["hit", "healed"]
+    assert [line["event"] for line in fault_journal.read(chaos.place)[-2:]] == ["hit", "healed"]
 
 
 def test_a_partition_of_one_way_lets_the_other_pass(cluster: Cluster, chaos: Chaos) -> None:
@@ -171,10 +171,10 @@ def test_a_clock_is_wrong_on_one_machine_until_the_time_is_up(cluster: Cluster, 
 def test_what_a_killed_keeper_left_is_healed_by_the_next(cluster: Cluster, chaos: Chaos) -> None:
     chaos.pause("kube-proxy", machine="w2")
     chaos.link("w1", "w2", delay="1ms")
-    lock = str(journal.keeper_lock(chaos.place))
+    lock = str(fault_journal.keeper_lock(chaos.place))
     (keeper,) = [each for each in psutil.process_iter(["open_files"]) if lock in [file.path for file in each.info["open_files"] or ()]]
     os.kill(keeper.pid, signal.SIGKILL)
-    journal.wait_for_keeper(chaos.place)
+    fault_journal.wait_for_keeper(chaos.place)
     assert cluster("chaos", "heal").count("healed: its keeper was killed") == 2
     assert state(cluster, "node02", "kube-proxy") != "T"
     assert curl(cluster, "node01", f"https://{NODE02}:10250") == 0

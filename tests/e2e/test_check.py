@@ -12,8 +12,8 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
-from kubette.cli.chaos.api import Chaos
 from kubette.machines import layout
+from kubette.tools.chaos.api import Chaos
 
 BENCH = Path(__file__).parents[2] / "scripts" / "bench"
 

@@ -11,8 +11,8 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from kubette.cli.lab import library
-from kubette.cli.lab.exercise import STYLES, Exercise
+from kubette.tools.lab import library
+from kubette.tools.lab.exercise import STYLES, Exercise
 
 EXERCISES = library.load()
 AT_THE_END = ("etcd-restore", "etcd-lost")  # the clients of a cluster that went back in time need a while to notice

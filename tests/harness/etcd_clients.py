@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from harness.etcd_calls import CallError, Calls, insist
-from kubette.cli.check import linearizability, watch_checks
-from kubette.cli.check.linearizability import Operation
 from kubette.etcd_api import rpc_pb2 as pb
+from kubette.tools.check import linearizability, watch_checks
+from kubette.tools.check.linearizability import Operation
 
 OPERATION_TIMEOUT_S = 2.0
 PAUSE_S = 0.005

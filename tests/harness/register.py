@@ -15,8 +15,8 @@ from types import TracebackType
 
 from harness import api
 from harness.eventually import eventually
-from kubette.cli.check import linearizability
-from kubette.cli.check.linearizability import Operation
+from kubette.tools.check import linearizability
+from kubette.tools.check.linearizability import Operation
 
 PATH = "/api/v1/namespaces/default/configmaps/register"
 PAUSE_S = 0.1

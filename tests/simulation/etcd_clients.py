@@ -6,11 +6,11 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Any, Protocol
 
-from kubette.cli.check.linearizability import Operation
-from kubette.cli.check.watch_checks import Event, Record, Response, Segment
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
+from kubette.tools.check.linearizability import Operation
+from kubette.tools.check.watch_checks import Event, Record, Response, Segment
 from simulation.etcd_machine import Machine, ServerStream, _finish, peer_url
 from simulation.etcd_model import Model
 from simulation.invariants import Violation

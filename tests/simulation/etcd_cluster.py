@@ -13,8 +13,6 @@ from dataclasses import dataclass, fields
 from typing import Any
 from unittest.mock import patch
 
-from kubette.cli.check import linearizability, watch_checks
-from kubette.cli.check.linearizability import Operation, UndecidedError
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
 from kubette.etcd.member.limits import Limits
@@ -27,6 +25,8 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft import describe
 from kubette.raft.member import CAMPAIGN_TRANSFER, Role
 from kubette.raft.messages import ConfChangeType, Entry, EntryType, Message, MessageType
+from kubette.tools.check import linearizability, watch_checks
+from kubette.tools.check.linearizability import Operation, UndecidedError
 from simulation.etcd_clients import Client, WatchClient, Witness, make_clients
 from simulation.etcd_machine import Machine, Removed, WatchedWal, base_config
 from simulation.etcd_model import Model

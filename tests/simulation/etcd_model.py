@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from kubette.cli.check.watch_checks import Event
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.messages import Entry, EntryType
+from kubette.tools.check.watch_checks import Event
 from simulation.invariants import Violation
 
 NOSPACE = pb.NOSPACE

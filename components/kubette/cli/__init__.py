@@ -1,1 +1,1 @@
-"""The `kubette` command: up, down, machine, ssh, status, logs, kubeconfig, list. `up` is nothing but machines, `kubeadm init` and `kubeadm join`."""
+"""The `kubette` command: flags and printing, one file for each command. The work is done by the layers below."""

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 
 import kubette
-from kubette.cli.errors import CommandError, PhaseError
+from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
 

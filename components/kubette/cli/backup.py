@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cli import common_flags
-from kubette.cli.errors import CommandError
-from kubette.cli.progress import Progress
-from kubette.cli.snapshots import plan, shell
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
 from kubette.component_base.flags import FlagSet
 from kubette.machines import layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.snapshots import plan, shell
 
 USAGE = "kubette backup [FILE]"
 

@@ -7,9 +7,10 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from kubette.cli import common_flags, kubeconfig_file
-from kubette.cli.chaos import journal
-from kubette.cli.errors import CommandError
+from kubette.cli import common_flags
+from kubette.cluster import fault_journal
+from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.errors import CommandError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagSet
 from kubette.machines import cgroups, client, clocks, layout, namespaces, power, spec
@@ -53,7 +54,7 @@ def stop(place: layout.Layout, timeout_s: float | None = None) -> bool:
         os.close(pidfd)
         if not ended:
             raise CommandError(f'the supervisor of cluster "{place.root.name}" did not end')
-    journal.wait_for_keeper(place)  # it undoes faults on the disks, which must not meet a purge
+    fault_journal.wait_for_keeper(place)  # it undoes faults on the disks, which must not meet a purge
     place.control_socket.unlink(missing_ok=True)  # left behind by a supervisor that was killed
     cgroups.remove_leftovers(place.root.name)
     clocks.calm(place)

@@ -4,9 +4,12 @@ import dataclasses
 import os
 from typing import Any
 
-from kubette.cli import cluster_copy, common_flags, down, hollow_nodes, host_checks, kubeconfig_file, up
-from kubette.cli.errors import CommandError
-from kubette.cli.progress import Progress
+from kubette.cli import common_flags, down, up
+from kubette.cluster import cluster_copy, host_checks
+from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import hollow_nodes
 from kubette.component_base.flags import FlagSet
 from kubette.machines import layout, own_python, spec
 

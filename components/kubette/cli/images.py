@@ -4,10 +4,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from kubette.cli import status, store_access
+from kubette.cluster.access import store_access
 from kubette.component_base.flags import FlagSet
 from kubette.machines import image_users, layout
 from kubette.oci import index, layers, store
+from kubette.stdx.tables import table
 
 
 def flags() -> FlagSet:
@@ -34,7 +35,7 @@ def _show(root: Path) -> None:
         clusters = ",".join(sorted({user.cluster for user in users if image.id in user.in_use}))
         cells = (image.id.partition(":")[2][:13], _size(_bytes(root, image.layers)), "loaded" if image.loaded else "pulled", clusters or "-")
         rows += [(name, *cells) for name in _shown(contents, image.id)]
-    print(status.table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
+    print(table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
     if present := [layer.name for layer in root.glob("layers/*")]:
         print(f"{_size(_bytes(root, present))} in {root}; a layer is kept once.")
 

@@ -1,13 +1,11 @@
 """`kubette kubeconfig [--path]`: the administrator's kubeconfig of a cluster, for use on the host."""
 
-from pathlib import Path
 from typing import Any
 
-from kubette.cli import common_flags, kubeconfig_file
-from kubette.cli.errors import CommandError
+from kubette.cli import common_flags
+from kubette.cluster.access.admin_kubeconfig import of_cluster
 from kubette.component_base.flags import FlagSet
-from kubette.machines import clocks, layout, spec
-from kubette.stdx.clock_setting import UNSET
+from kubette.machines import layout, spec
 
 
 def flags() -> FlagSet:
@@ -22,21 +20,3 @@ def run(options: Any) -> int:
     path = of_cluster(place, place.load())
     print(path if options.path else path.read_text(), end="\n" if options.path else "")
     return 0
-
-
-def of_cluster(place: layout.Layout, cluster: spec.Cluster) -> Path:
-    """The file for use on the host; of a cluster made by hand, or when its certificate has ended, it is made anew. Raises CommandError when there is none yet."""
-    if (cluster.by_hand or _is_outdated(place)) and (place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig).exists():
-        kubeconfig_file.of_cluster(place, cluster)
-    if not place.kubeconfig.exists():
-        why = f"type kubeadm init on {cluster.control_planes[0].name}" if cluster.by_hand else "it was never up"
-        raise CommandError(f'cluster "{cluster.name}" has no kubeconfig yet: {why}')
-    return place.kubeconfig
-
-
-def _is_outdated(place: layout.Layout) -> bool:
-    if clocks.read(place) is UNSET or not place.kubeconfig.exists():
-        return False
-    from kubette.cli.clock import certificates
-
-    return certificates.has_ended(place, place.kubeconfig)

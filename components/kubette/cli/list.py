@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from kubette.cli.status import table
 from kubette.component_base.flags import FlagSet
 from kubette.machines import layout
+from kubette.stdx.tables import table
 
 
 def flags() -> FlagSet:

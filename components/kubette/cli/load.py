@@ -4,7 +4,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from kubette.cli import common_flags, containerd_import, store_access
+from kubette.cli import common_flags
+from kubette.cluster.access import containerd_import, store_access
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import image_users, layout, spec
 from kubette.oci import archive, errors, reference, store

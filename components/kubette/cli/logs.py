@@ -3,8 +3,9 @@
 import subprocess
 from typing import Any
 
-from kubette.cli import common_flags, journal
-from kubette.cli.errors import CommandError
+from kubette.cli import common_flags
+from kubette.cluster.access import journal
+from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagSet
 from kubette.machines import layout, spec
 

@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.cli import common_flags, on_machines, quorum
-from kubette.cli.errors import CommandError
+from kubette.cli import common_flags
+from kubette.cluster import quorum
+from kubette.cluster.access import on_machines
+from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import client, layout, power, spec
 

@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cli import backup, common_flags
-from kubette.cli.errors import CommandError
-from kubette.cli.progress import Progress
-from kubette.cli.snapshots import loss, plan, shell
-from kubette.cli.snapshots.member import Member
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
 from kubette.component_base.flags import FlagSet
 from kubette.machines import layout, spec
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.snapshots import loss, plan, shell
+from kubette.tools.snapshots.member import Member
 
 USAGE = "kubette restore [FILE]"
 

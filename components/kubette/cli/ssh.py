@@ -7,9 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.cli import common_flags
-from kubette.cli.errors import CommandError
+from kubette.cluster.access.on_machines import init_pid
 from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import client, layout, spec
 
 
 def flags() -> FlagSet:
@@ -38,16 +37,3 @@ def run(options: Any) -> int:
     from kubette.machines import enter
 
     return enter.run(pid, command)
-
-
-def init_pid(cluster: str, machine: str) -> int:
-    """PID 1 of a machine that can be entered. Raises CommandError for one that cannot."""
-    spec.check_name(cluster)
-    with client.Control(layout.of(cluster)) as control:
-        status = control.machine(machine)
-    if status["state"] not in ("running", "stopping"):
-        remedy = {"off": f"kubette machine start {machine}", "paused": f"kubette machine resume {machine}"}.get(status["state"], "wait a moment")
-        reason = f" ({status['reason']})" if status["reason"] else ""
-        raise CommandError(f'machine "{machine}" is {status["state"]}{reason}; {remedy}')
-    pid: int = status["pid"]
-    return pid

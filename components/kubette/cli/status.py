@@ -1,14 +1,14 @@
 """`kubette status`: the machines of a cluster and what stands around them."""
 
 import json
-from collections.abc import Sequence
 from typing import Any
 
-from kubette.cli import common_flags, surroundings
-from kubette.cli.chaos import journal
+from kubette.cli import common_flags
+from kubette.cluster import fault_journal, surroundings
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import client, image_users, layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tables import table
 
 
 def flags() -> FlagSet:
@@ -42,7 +42,7 @@ def run(options: Any) -> int:
     print(surroundings.network(cluster, status))
     for complaint in surroundings.complaints(status):
         print(complaint)
-    for fault in journal.in_force(place):
+    for fault in fault_journal.in_force(place):
         print(f"fault {fault['id']} is in force: {fault['command']}")
     if refusal := next((user.no_overlay for user in image_users.of(place) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
@@ -54,12 +54,6 @@ def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
         {"name": m.name, "role": m.role, "address": m.address, "state": "off", "pid": 0, "startedAt": 0.0, "reason": ""} for m in cluster.machines
     ]
     return {"name": cluster.name, "pid": 0, "apiPort": cluster.api_port, "kubernetesVersion": cluster.kubernetes_version, "machines": machines}
-
-
-def table(rows: Sequence[tuple[str, ...]]) -> str:
-    """Columns as kubectl prints them: three spaces apart."""
-    widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]
-    return "\n".join("   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows)
 
 
 def age(seconds: float) -> str:

@@ -11,12 +11,15 @@ import socket
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
-from kubette.cli import common_flags, diagnosis, down, hollow_nodes, host_checks, kubeconfig_file, next_steps, surroundings
-from kubette.cli.bring_up import BringUp
-from kubette.cli.clock import start as clock_start
-from kubette.cli.errors import CommandError, PhaseError
-from kubette.cli.hard_way import HardWay
-from kubette.cli.progress import Progress
+from kubette.cli import common_flags, down, next_steps
+from kubette.cluster import diagnosis, host_checks, surroundings
+from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.clock import start as clock_start
+from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import hollow_nodes
+from kubette.cluster.provision.bring_up import BringUp
+from kubette.cluster.provision.hard_way import HardWay
 from kubette.component_base import interpreter, version
 from kubette.component_base.flags import FlagSet, parse_bool
 from kubette.machines import client, layout, own_python, real_node, spec

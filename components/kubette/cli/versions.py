@@ -5,9 +5,9 @@ from typing import Any
 
 from kubette.api import releases
 from kubette.api.releases import Release
-from kubette.cli.errors import CommandError
-from kubette.cli.status import table
+from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagError, FlagSet
+from kubette.stdx.tables import table
 
 
 def flags() -> FlagSet:

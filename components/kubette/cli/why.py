@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import meta
-from kubette.cli import calls, common_flags, on_machines
-from kubette.cli import kubeconfig as kubeconfig_command
-from kubette.cli.errors import CommandError
-from kubette.cli.status import table
+from kubette.cli import common_flags
 from kubette.client import kubeconfig, resources, rest
+from kubette.cluster.access import admin_kubeconfig, calls, on_machines
+from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.machines import client, layout, spec
+from kubette.stdx.tables import table
 
 Object = dict[str, Any]
 
@@ -42,7 +42,7 @@ def run(options: Any) -> int:
     cluster = place.load()
     if not place.is_running():
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
-    pod = asyncio.run(_pod(kubeconfig_command.of_cluster(place, cluster), options.namespace, name))
+    pod = asyncio.run(_pod(admin_kubeconfig.of_cluster(place, cluster), options.namespace, name))
     answer = {
         "pod": meta.key(pod),
         "schedulerName": pod["spec"]["schedulerName"],

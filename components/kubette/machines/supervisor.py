@@ -20,23 +20,9 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
-from kubette.machines import (
-    cgroups,
-    doors,
-    gateway,
-    image_door,
-    layout,
-    machine,
-    namespaces,
-    network,
-    power,
-    processes,
-    programs,
-    root_tree,
-    spec,
-    ssh_door,
-)
+from kubette.machines import cgroups, doors, image_door, layout, machine, namespaces, network, power, processes, programs, root_tree, spec, ssh_door
 from kubette.machines.event_loop import EventLoop, Timer
+from kubette.machines.gateway import app as gateway
 from kubette.machines.power import State
 from kubette.stdx.clock import SYSTEM_CLOCK
 

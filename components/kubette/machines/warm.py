@@ -47,8 +47,8 @@ AT_WORK = (
     "kubette.kube_apiserver.app",
     "kubette.kubeadm.cli.init_join",
     "kubette.kubelet.app",
-    "kubette.machines.local_path.provisioner",
-    "kubette.machines.resource_metrics.server",
+    "kubette.machines.gateway.local_path.provisioner",
+    "kubette.machines.gateway.resource_metrics.server",
     "kubette.runtime.app",
 )
 

@@ -8,9 +8,11 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.cli import cluster_copy, down, hollow_nodes, host_checks, leader_leases, up
-from kubette.cli.errors import CommandError
-from kubette.cli.progress import Progress
+from kubette.cli import down, up
+from kubette.cluster import cluster_copy, host_checks
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import hollow_nodes, leader_leases
 from kubette.machines import client, clocks, layout, processes, spec
 from kubette.testing import prepared, serving
 from kubette.testing.api import Api

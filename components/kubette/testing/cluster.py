@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import meta
-from kubette.cli.chaos.api import Chaos
-from kubette.cli.clock.api import ClusterClock
 from kubette.client import resources
 from kubette.client.resources import Resource
+from kubette.cluster.clock.api import ClusterClock
 from kubette.machines import layout
 from kubette.testing.api import Api, Object
 from kubette.testing.errors import ClusterError
 from kubette.testing.events import Events
 from kubette.testing.programs import Kubectl, Program, Started, Word
+from kubette.tools.chaos.api import Chaos
 
 _DEFINITIONS = Resource("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False)
 

@@ -9,11 +9,11 @@ from typing import Any, Protocol, TypeVar, cast
 
 import pytest
 
-from kubette.cli.chaos.api import Chaos
 from kubette.testing import report, shape
 from kubette.testing.cluster import Cluster
 from kubette.testing.errors import ClusterError
 from kubette.testing.orders import Order, Orders
+from kubette.tools.chaos.api import Chaos
 
 T = TypeVar("T")
 Flags = tuple[str, ...]

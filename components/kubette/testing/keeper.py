@@ -20,7 +20,7 @@ from typing import Any
 import setproctitle
 
 from kubette.cli import up
-from kubette.cli.errors import CommandError, PhaseError
+from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base.flags import FlagError
 from kubette.machines import client, launch, layout, machine, namespaces, spec, warm
 from kubette.testing import booting, prepared, runs

@@ -8,9 +8,9 @@ import subprocess
 import sys
 from typing import Any
 
-from kubette.cli import host_checks
-from kubette.cli.errors import CommandError
-from kubette.cli.machine_commands import tail
+from kubette.cluster import host_checks
+from kubette.cluster.access.machine_commands import tail
+from kubette.cluster.errors import CommandError
 from kubette.machines import layout, own_python
 from kubette.stdx import descriptors
 from kubette.testing import runs

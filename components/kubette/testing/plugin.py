@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 if TYPE_CHECKING:
-    from kubette.cli.chaos.api import Chaos
     from kubette.testing.clusters import Clusters
     from kubette.testing.programs import Kubectl
+    from kubette.tools.chaos.api import Chaos
 
 
 class _Position:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import kubette
 from kubette.cli import down
-from kubette.cli.errors import CommandError
+from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import runs

@@ -6,9 +6,10 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from kubette.cli import diagnosis, journal
-from kubette.cli.chaos import journal as faults
-from kubette.cli.machine_commands import tail
+from kubette.cluster import diagnosis
+from kubette.cluster import fault_journal as faults
+from kubette.cluster.access import journal
+from kubette.cluster.access.machine_commands import tail
 from kubette.testing.cluster import Cluster
 
 LINES_OF_OWN, LINES_OF_SYSTEM, ROWS_MAX, LOGS_MAX = 40, 5, 40, 30

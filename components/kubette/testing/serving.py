@@ -5,9 +5,9 @@ import math
 from collections.abc import Callable, Collection
 
 from kubette.apimachinery import meta
-from kubette.cli import leader_leases
 from kubette.client import resources
 from kubette.client.resources import Resource
+from kubette.cluster.provision import leader_leases
 from kubette.testing.api import Api, Object
 from kubette.testing.errors import ClusterError
 from kubette.testing.events import Events

@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from kubette.cli import __main__, diagnosis, host_checks, readiness, ssh
-from kubette.cli.errors import CommandError
+from kubette.cli import __main__, ssh
+from kubette.cluster import diagnosis, host_checks
+from kubette.cluster.errors import CommandError
+from kubette.cluster.provision import readiness
 from kubette.machines import namespaces
 
 

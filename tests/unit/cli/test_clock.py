@@ -10,11 +10,11 @@ from cryptography import x509
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.cli import hard_way, hard_way_certificates, hard_way_files, tree_writer
 from kubette.cli.__main__ import main
-from kubette.cli.clock import certificates, spans
-from kubette.cli.clock.api import ClusterClock
-from kubette.cli.errors import CommandError
+from kubette.cluster.clock import certificates, spans
+from kubette.cluster.clock.api import ClusterClock
+from kubette.cluster.errors import CommandError
+from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, tree_writer
 from kubette.component_base import version
 from kubette.kubeadm import pki
 from kubette.machines import clocks, date, layout, spec

@@ -5,12 +5,14 @@ from pathlib import Path
 import pytest
 
 from kubette.cli import __main__ as cli
-from kubette.cli import at, cluster_copy, leader_leases
-from kubette.cli.at import paths
-from kubette.cli.at.paths import Target
-from kubette.cli.errors import CommandError
+from kubette.cli import at
+from kubette.cluster import cluster_copy
+from kubette.cluster.errors import CommandError
+from kubette.cluster.provision import leader_leases
 from kubette.machines import image_users, layout, spec
 from kubette.oci import index, store
+from kubette.tools.at import paths
+from kubette.tools.at.paths import Target
 
 
 @pytest.fixture(autouse=True)

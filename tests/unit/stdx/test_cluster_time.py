@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.cli.clock.api import ClusterClock
 from kubette.client.controller import Controller, Result
+from kubette.cluster.clock.api import ClusterClock
 from kubette.component_base import tls, tls_words, version
 from kubette.kubeadm import pki
 from kubette.machines import clocks, layout, spec

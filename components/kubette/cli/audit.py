@@ -1,0 +1,45 @@
+"""`kubette audit cis`: a running cluster held against the CIS Kubernetes Benchmark, under the benchmark's numbers (the counterpart is kube-bench).
+
+Facts are gathered first (`gather`), all judgement is pure (`benchmark`). Exit code 1 when a check fails, or a part could not be examined.
+"""
+
+import json
+from typing import Any
+
+from kubette.cli import common_flags
+from kubette.cluster.errors import CommandError
+from kubette.component_base.flags import FlagError, FlagSet
+
+__path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
+
+
+def flags() -> FlagSet:
+    description = "Hold a running cluster against the CIS Kubernetes Benchmark: audit cis [NUMBER...]"
+    flag_set = common_flags.flag_set("audit", description, positional=True)
+    flag_set.string("output", "", "Output format: json.", shorthand="o")
+    return flag_set
+
+
+def run(options: Any) -> int:
+    from kubette.machines import layout, spec
+    from kubette.tools.audit import benchmark, check, gather, report
+
+    name, *numbers = common_flags.arguments(options, "kubette audit cis [NUMBER...]", 1, len(benchmark.CHECKS) + 1)
+    if name != "cis":
+        raise FlagError(f'unknown benchmark "{name}", allowed benchmarks are: cis')
+    if options.output not in ("", "json"):
+        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    if unknown := [number for number in numbers if not any(one.is_under(number) for one in benchmark.CHECKS)]:
+        raise FlagError(f'no check or section has the number "{unknown[0]}"')
+    spec.check_name(options.name)
+    place = layout.of(options.name)
+    cluster = place.load()
+    if not place.is_running():
+        raise CommandError(f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged')
+    facts = gather.gather(place, cluster)
+    results = check.examine(facts, [one for one in benchmark.CHECKS if not numbers or any(map(one.is_under, numbers))])
+    if options.output == "json":
+        print(json.dumps(report.document(options.name, results, facts.unexamined), indent=2))
+    else:
+        print(report.text(options.name, results, facts.unexamined))
+    return 0 if report.has_passed(results, facts.unexamined) else 1

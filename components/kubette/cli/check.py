@@ -1,0 +1,118 @@
+"""`kubette check`: does a cluster keep its promises? Clients and looks make a history (`recorder`); all judgement is of that alone, and pure (`verdict`).
+
+Exit code 0 when all hold, 1 when one is violated, 2 when none is and not all could be checked.
+"""
+
+import contextlib
+import json
+import sys
+import tempfile
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, Any
+
+from kubette.cli import common_flags
+from kubette.cluster.errors import CommandError
+from kubette.component_base.flags import FlagError, FlagSet, format_duration
+
+if TYPE_CHECKING:
+    from kubette.tools.check.history import History
+
+__path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
+
+USAGE = "kubette check [FILE]"
+_OF_A_RECORDING = ("for", "settle", "save")
+
+
+def flags() -> FlagSet:
+    flag_set = common_flags.flag_set(
+        "check",
+        f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all could be checked.",
+        True,
+    )
+    flag_set.duration("for", 3.0, "How long clients read, write and watch; Ctrl-C ends that earlier.")
+    flag_set.duration("settle", 30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules.")
+    flag_set.string("save", "", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway.")
+    flag_set.string("output", "", "Output format: json.", shorthand="o")
+    return flag_set
+
+
+def run(options: Any) -> int:
+    from kubette.tools.check import report, verdict
+
+    words = common_flags.arguments(options, USAGE, 0, 1)
+    if options.output not in ("", "json"):
+        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    if words and (given := [name for name in (*_OF_A_RECORDING, "name") if name in options.changed]):
+        raise FlagError(f"--{given[0]} is for a running cluster, not for a recorded history")
+    with contextlib.ExitStack() as stack:
+        file = None if words else stack.enter_context(_recorded(options))
+        history = _load(words[0]) if file is None else _parse("the recording", file)
+        verdicts = verdict.judge(history)
+        print(json.dumps(report.document(history, verdicts), indent=2) if options.output else report.text(history, verdicts), flush=True)
+        code = report.outcome(*verdicts)
+        if file is not None and code == report.VIOLATED and not options.save:
+            print(f"The whole history: {_keep(options.name, history, file)}", file=sys.stderr)
+    return code
+
+
+@contextlib.contextmanager
+def _recorded(options: Any) -> Iterator[IO[str]]:
+    from kubette.machines import client, layout, spec
+    from kubette.tools.check import recorder
+
+    duration_s = getattr(options, "for")
+    if min(duration_s, options.settle) <= 0:
+        raise FlagError("--for and --settle must be longer than 0s")
+    spec.check_name(options.name)
+    place = layout.of(options.name)
+    client.Control(place).close()  # it says why there is no cluster
+    if options.save:
+        _write(Path(options.save), (), "a")  # so that hours are not recorded in vain
+    with tempfile.TemporaryFile("w+", dir=place.root) as file:
+        with recorder.recording(place, recorder.Plan(duration_s, options.settle), file) as errand:
+            try:
+                print(f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...', file=sys.stderr, flush=True)
+                errand.wait()
+            except KeyboardInterrupt:
+                print("\nJudging what was seen so far; Ctrl-C again gives that up.", file=sys.stderr)
+        if options.save:
+            file.seek(0)
+            _write(Path(options.save), file)
+        file.seek(0)
+        yield file
+
+
+def _keep(cluster: str, history: "History", file: IO[str]) -> Path:
+    from kubette.machines import layout
+
+    path = layout.of(cluster).root / "logs" / f"check-{history.begin.started:.0f}.jsonl"
+    file.seek(0)
+    _write(path, file)
+    return path
+
+
+def _write(path: Path, lines: Iterable[str], mode: str = "w") -> None:
+    try:
+        with path.open(mode) as file:
+            file.writelines(lines)
+    except OSError as error:
+        raise CommandError(f"cannot write {path}: {(error.strerror or str(error)).lower()}") from None
+
+
+def _load(path: str) -> "History":
+    from kubette.component_base import config_file
+
+    try:
+        return _parse(path, config_file.read_text(path).split("\n"))
+    except config_file.ConfigFileError as error:
+        raise CommandError(str(error)) from None
+
+
+def _parse(name: str, lines: Iterable[str]) -> "History":
+    from kubette.tools.check import history
+
+    try:
+        return history.parse(lines)
+    except history.HistoryError as error:
+        raise CommandError(f"cannot judge {name}: {error}") from None

@@ -1,0 +1,89 @@
+"""`kubette clock [+SPAN] [--speed N]`: show the cluster's time, step it, or let it run faster. From Python: `api.ClusterClock`."""
+
+import json
+import re
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+from kubette.apimachinery import timestamps
+from kubette.cli import common_flags
+from kubette.cluster.clock import spans
+from kubette.cluster.clock.api import ClusterClock
+from kubette.component_base.flags import FlagError, FlagSet
+from kubette.machines import layout, spec
+
+__path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
+
+USAGE = "kubette clock [+DURATION] [--speed N]"
+
+
+def flags() -> FlagSet:
+    description = "Show the cluster's time; with +DURATION (90s, 5m, 1h30m, 7d, 1y) let that much pass at once. It never goes back."
+    flag_set = common_flags.flag_set("clock", description, positional=True)
+    flag_set.number("speed", 0.0, "From now on, let so many seconds pass in each real one: 1 to 1000.")
+    flag_set.string("output", "", "Output format: json.", shorthand="o")
+    return flag_set
+
+
+def parse(words: Sequence[str]) -> Any:
+    if words and re.match(r"-\d", words[0]):  # it is no flag
+        raise FlagError(f"cannot step the clock by {words[0]}: a cluster's time only goes forward")
+    return flags().parse(words)
+
+
+def run(options: Any) -> int:
+    if options.output not in ("", "json"):
+        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    steps = [_seconds(word) for word in common_flags.arguments(options, USAGE, 0, 1)]
+    spec.check_name(options.name)
+    place = layout.of(options.name)
+    clock = ClusterClock(place)
+    for seconds in steps:
+        clock.check_step(seconds)
+    if "speed" in options.changed:
+        clock.set_speed(options.speed)
+    for seconds in steps:
+        for machine in clock.step(seconds):
+            print(f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now", file=sys.stderr)
+    if steps:
+        _warn_of_certificates(place)
+    print(json.dumps(_report(clock), indent=2) if options.output else _text(clock))
+    return 0
+
+
+def _warn_of_certificates(place: layout.Layout) -> None:
+    from kubette.cluster.clock import certificates
+
+    if ended := certificates.ended(place):
+        print(f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next kubette up do it", file=sys.stderr)
+
+
+def _seconds(word: str) -> float:
+    try:
+        seconds = spans.parse(word)
+    except ValueError as error:
+        raise FlagError(str(error)) from None
+    if word[0] not in "+-":
+        raise FlagError(f"a step begins with a plus: +{word}")
+    return seconds
+
+
+def _report(clock: ClusterClock) -> dict[str, Any]:
+    own, of_machines = clock.setting(), {name: clock.setting(name) for name in clock.machines}
+    machines = [
+        {"name": name, "time": timestamps.format_time(clock.now(name)), "skewSeconds": round(setting.skew_s, 3), "drift": setting.drift}
+        for name, setting in of_machines.items()
+    ]
+    return {"time": timestamps.format_time(clock.now()), "offsetSeconds": round(own.lead_s, 3), "speed": own.speed, "machines": machines}
+
+
+def _text(clock: ClusterClock) -> str:
+    own = clock.setting()
+    lines = [f"Time:    {timestamps.format_time(clock.now())}", f"Offset:  {spans.text(own.lead_s)}", f"Speed:   {own.speed:g}"]
+    for name in clock.machines:
+        setting = clock.setting(name)
+        if setting.skew_s or setting.drift:
+            skew = spans.text(setting.skew_s) if abs(setting.skew_s) >= 1 else f"{setting.skew_s * 1000:+.0f}ms"
+            lines.append(f"Skew:    {name} {skew}" + (f", {setting.drift:+g}s a second" if setting.drift else ""))
+    return "\n".join(lines)

@@ -1,0 +1,56 @@
+"""`kubette load` where the machines run containerd, each with a store of its own: `ctr images import` on all of them.
+
+The image is packed anew for it, since ctr reads fewer forms than we do and cannot give another name.
+"""
+
+import json
+import os
+import tarfile
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+from typing import IO
+
+from kubette.cluster.access import on_machines
+from kubette.machines import client, layout, real_node, root_tree
+from kubette.oci import archive, errors, reference
+
+IMPORT_TIMEOUT_S = 3600.0
+
+
+def _add(file: IO[bytes], name: str, size: int, pieces: Iterable[bytes]) -> None:
+    member = tarfile.TarInfo(name)
+    member.size = size
+    file.write(member.tobuf())
+    file.writelines(pieces)
+    file.write(bytes(-size % tarfile.BLOCKSIZE))
+
+
+def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Reference]) -> None:
+    """As `docker save` does."""
+    layers = {f"{number}.tar": source for number, source in enumerate(packed.sources)}
+    listing = json.dumps([{"Config": "config.json", "RepoTags": [str(name) for name in names], "Layers": list(layers)}]).encode()
+    for name, document in (("manifest.json", listing), ("config.json", packed.document)):
+        _add(file, name, len(document), [document])
+    for name, source in layers.items():
+        _add(file, name, source.blob.size, source.open(Path(os.devnull)))
+    file.write(bytes(2 * tarfile.BLOCKSIZE))
+    file.flush()
+
+
+def load(place: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> None:
+    """Raises ImageError."""
+    with client.Control(place) as control:
+        machines = [machine for machine in control.status()["machines"] if machine["role"] != "etcd"]
+    for machine in machines:
+        if machine["state"] != "running":
+            raise errors.ImageError(f'machine "{machine["name"]}" is {machine["state"]}, and containerd takes images only while it runs')
+    with tempfile.NamedTemporaryFile(dir=place.image_store) as file:  # every machine sees this folder
+        _save(file, packed, names)
+        seen = f"/{root_tree.IMAGE_STORE}/{Path(file.name).name}"
+        command = ["ctr", "--namespace=k8s.io", "images", "import", f"--snapshotter={real_node.snapshotter(place.root)}", seen]
+        started = {machine["name"]: on_machines.start(machine["pid"], command) for machine in machines}
+        ended = {name: on_machines.finish(one, IMPORT_TIMEOUT_S) for name, one in started.items()}
+    for name, done in ended.items():
+        if done.code:
+            raise errors.ImageError(f"on {name}: {done.output.strip()}")

@@ -1,0 +1,24 @@
+"""How a command gets at the image store: as root of a user namespace like a cluster's, because the files in it are of many owners."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout, namespaces
+from kubette.oci import errors, store
+
+
+@contextlib.contextmanager
+def entered(doing: str) -> Iterator[store.Store]:
+    """The process stays in that namespace. What fails in the block becomes "cannot `doing`: why"."""
+    root = layout.image_store()
+    os.umask(0o022)
+    try:
+        if os.geteuid() != 0:
+            namespaces.enter_user_namespace()
+        yield store.Store(root)
+    except BrokenPipeError:
+        raise
+    except (errors.ImageError, OSError) as error:
+        raise CommandError(f"cannot {doing}: {errors.cause(error)}") from error

@@ -1,0 +1,156 @@
+"""The certificates on a cluster's machines that have ended by its clock, and their renewal from outside.
+
+On a running cluster renewal is the administrator's job. One that is down could not be started for it, and its time cannot be turned back: so `kubette up` renews.
+A certificate stands in a file as PEM, or in a kubeconfig as PEM in base64; each is replaced where it stands, and keeps its key.
+"""
+
+import base64
+import contextlib
+import datetime
+import os
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKeyTypes
+
+from kubette.cluster.errors import CommandError
+from kubette.cluster.provision import hard_way_certificates
+from kubette.component_base import private_keys
+from kubette.kubeadm import pki
+from kubette.machines import clocks, layout, spec
+from kubette.stdx import files
+
+PLACES = ("etc/kubernetes/*.conf", "etc/kubernetes/pki/**/*", "etc/etcd/*", "var/lib/kubernetes/*", "var/lib/kubelet/*", "var/lib/kube-proxy/*")
+KUBELETS = "var/lib/kubelet/pki/kubelet-client-current.pem"
+_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
+_ENCODED = re.compile(rb"(?<=-data: )LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[\w+/=]+")  # what "-----BEGIN CERTIFICATE-----" is in base64
+
+Certificate = x509.Certificate
+
+
+def ended(place: layout.Layout) -> list[Certificate]:
+    now = _now(place)
+    return [each for each in _certificates(_files(place, place.load())) if each.not_valid_after_utc < now]
+
+
+def has_ended(place: layout.Layout, path: Path) -> bool:
+    """Whether a certificate in this file has."""
+    return any(each.not_valid_after_utc < _now(place) for each in _certificates({path: path.read_bytes()}))
+
+
+def renew(place: layout.Layout, cluster: spec.Cluster) -> int:
+    """Of a cluster that is down; answers how many. Those of an authority whose key is elsewhere stay as they are. Raises CommandError."""
+    contents, now = _files(place, cluster), _now(place)
+    found = _certificates(contents)
+    anew: dict[Certificate, Certificate] = {}
+    for authority in (each for each in found if _is_issued_by(each, each)):
+        family = [each for each in found if _is_issued_by(each, authority)]
+        due = [each for each in family if each.not_valid_after_utc < now]
+        key = _key_of(authority, contents) if due else None
+        if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
+            # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be signed again.
+            key, due = pki.new_keys(1)[0], family
+        if key is not None:
+            anew |= {each: _signed(each, key.public_key() if each == authority else each.public_key(), authority, key, now) for each in due}
+    for path, content in contents.items():
+        if (changed := _replaced(content, anew)) != content:
+            _write(path, changed)
+    return len(anew)
+
+
+def _now(place: layout.Layout) -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
+
+
+def _files(place: layout.Layout, cluster: spec.Cluster) -> dict[Path, bytes]:
+    """No link is followed: it means a path of the machine."""
+    contents = {}
+    for machine in cluster.machines:
+        root = place.machine_root(machine.name).resolve()
+        paths = [path for pattern in PLACES for path in root.glob(pattern)]
+        with contextlib.suppress(OSError):
+            paths.append((root / KUBELETS).with_name((root / KUBELETS).readlink().name))
+        for path in paths:
+            with contextlib.suppress(OSError, RuntimeError):  # the latter: links in a circle
+                if path.resolve() == path and path.is_file():
+                    contents[path] = path.read_bytes()
+    return contents
+
+
+def _pems(content: bytes) -> Iterator[bytes]:
+    yield from _PEM.findall(content)
+    for encoded in _ENCODED.findall(content):
+        with contextlib.suppress(ValueError):
+            yield from _PEM.findall(base64.b64decode(encoded))
+
+
+def _certificates(contents: Mapping[Path, bytes]) -> list[Certificate]:
+    found = []
+    for pem in dict.fromkeys(pem for content in contents.values() for pem in _pems(content)):
+        with contextlib.suppress(ValueError):
+            found.append(x509.load_pem_x509_certificate(pem))
+    return found
+
+
+def _is_issued_by(certificate: Certificate, authority: Certificate) -> bool:
+    try:
+        certificate.verify_directly_issued_by(authority)
+    except (InvalidSignature, UnsupportedAlgorithm, ValueError, TypeError):
+        return False
+    return True
+
+
+def _is_of_hard_way(authority: Certificate) -> bool:
+    return authority.subject.rfc4514_string().removeprefix("CN=") in hard_way_certificates.AUTHORITIES.values()
+
+
+def _key_of(authority: Certificate, contents: Mapping[Path, bytes]) -> pki.Key | None:
+    for content in (content for path, content in contents.items() if path.suffix == ".key"):
+        with contextlib.suppress(ValueError):
+            key = private_keys.load(content)
+            if isinstance(key, (rsa.RSAPrivateKey, ec.EllipticCurvePrivateKey)) and key.public_key() == authority.public_key():
+                return key
+    return None
+
+
+def _signed(old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime) -> Certificate:
+    """It begins when the authority did, so that programs on the host, whose clock is behind, take it."""
+    end = now + (pki.CA_VALIDITY if old == authority else pki.LEAF_VALIDITY)
+    builder = x509.CertificateBuilder(authority.subject, old.subject, public, x509.random_serial_number())
+    builder = builder.not_valid_before(authority.not_valid_before_utc).not_valid_after(end)
+    for extension in old.extensions:
+        value = extension.value
+        if isinstance(value, x509.SubjectKeyIdentifier):
+            value = x509.SubjectKeyIdentifier.from_public_key(public)
+        elif isinstance(value, x509.AuthorityKeyIdentifier):
+            value = x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key())
+        builder = builder.add_extension(value, extension.critical)
+    return builder.sign(key, hashes.SHA256())
+
+
+def _replaced(content: bytes, anew: Mapping[Certificate, Certificate]) -> bytes:
+    for old, new in anew.items():
+        content = content.replace(pki.pem(old), pki.pem(new))
+
+    def in_base64(encoded: re.Match[bytes]) -> bytes:
+        try:
+            return base64.b64encode(_replaced(base64.b64decode(encoded[0]), anew))
+        except ValueError:
+            return encoded[0]
+
+    return _ENCODED.sub(in_base64, content)
+
+
+def _write(path: Path, content: bytes) -> None:
+    try:
+        before = path.stat()
+        files.write_atomic(path, content, before.st_mode & 0o777, durable=True)
+        if os.geteuid() == 0:
+            os.chown(path, before.st_uid, before.st_gid)
+    except OSError as error:
+        raise CommandError(f"cannot renew the certificate in {path}: {error.strerror}") from error

@@ -1,0 +1,15 @@
+"""What the start of a cluster has to do for its clock."""
+
+from kubette.cluster.progress import Progress
+from kubette.machines import clocks, layout, spec
+from kubette.stdx.clock_setting import UNSET
+
+
+def renew_certificates(place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
+    """Before the machines boot. Raises CommandError, SpecError."""
+    if clocks.read(place) is UNSET:
+        return
+    from kubette.cluster.clock import certificates
+
+    if count := certificates.renew(place, cluster):
+        progress.say(f"Renewed {count} certificates that had ended by the cluster's clock.")

@@ -1,0 +1,94 @@
+"""`chaos/journal.jsonl` in a cluster's folder: a line for every fault that hit, and one for its healing.
+
+A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and `proof`. `boot` tells one run of the
+cluster from the next, and `memo` is what healing needs to know. Only the keeper writes.
+"""
+
+import fcntl
+import json
+from pathlib import Path
+from typing import Any
+
+from kubette.machines import client, layout
+from kubette.stdx import files
+from kubette.tools.chaos import targets
+
+Record = dict[str, Any]
+HIT, HEALED = "hit", "healed"
+KEEPER_END_TIMEOUT_S = 10.0
+BYTES_MAX = 8 << 20  # some ten thousand faults
+
+
+def folder(place: layout.Layout) -> Path:
+    return place.root / "chaos"
+
+
+def path(place: layout.Layout) -> Path:
+    return folder(place) / "journal.jsonl"
+
+
+def read(place: layout.Layout) -> list[Record]:
+    """Oldest first; without a line that a full disk or a kill has torn."""
+    try:
+        lines = path(place).read_bytes().splitlines()
+    except FileNotFoundError:
+        return []
+    records = []
+    for line in lines:
+        try:
+            record = json.loads(line)
+        except ValueError:
+            continue
+        if isinstance(record, dict) and {"id", "event"} <= record.keys():
+            records.append(record)
+    return records
+
+
+def append(place: layout.Layout, record: Record) -> None:
+    with path(place).open("a") as file:
+        file.write(json.dumps(record) + "\n")
+
+
+def shorten(place: layout.Layout) -> None:
+    """One that is too long loses its older half."""
+    if path(place).exists() and path(place).stat().st_size > BYTES_MAX:
+        files.write_atomic(path(place), path(place).read_bytes()[-BYTES_MAX // 2 :].partition(b"\n")[2])
+
+
+def boot_of(supervisor_pid: int) -> str:
+    return f"{supervisor_pid}:{targets.started_at(supervisor_pid)}"
+
+
+def in_force(place: layout.Layout) -> list[Record]:
+    """The hits that are not healed. No fault outlasts its cluster's power."""
+    records = read(place)
+    healed = {record["id"] for record in records if record["event"] == HEALED}
+    unhealed = [record for record in records if record["id"] not in healed]
+    if not unhealed or not place.is_running():
+        return []
+    with client.Control(place) as control:
+        boot = boot_of(control.status()["pid"])
+    return [record for record in unhealed if record.get("boot") == boot]
+
+
+def keeper_socket(place: layout.Layout) -> Path:
+    return folder(place) / "keeper.sock"
+
+
+def keeper_lock(place: layout.Layout) -> Path:
+    """Locked as long as the keeper lives."""
+    return folder(place) / "lock"
+
+
+def wait_for_keeper(place: layout.Layout) -> None:
+    """Of a cluster that went down: it takes its faults off the disk and writes their last lines."""
+
+    def is_gone() -> bool:
+        try:
+            with keeper_lock(place).open() as lock:
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        return True
+
+    targets.wait_for(is_gone, KEEPER_END_TIMEOUT_S)

@@ -1,0 +1,40 @@
+"""The default StorageClass, which a cluster is given once: a new one while its machines join, one of an earlier release when it starts again.
+
+What a person has made of it since is his: no class is written where there is any, and never a second time. With it comes what else an earlier release did not have:
+the resource metrics among it.
+"""
+
+import asyncio
+from pathlib import Path
+
+from kubette.client import client_certificates, resources, rest
+from kubette.cluster.errors import PhaseError
+from kubette.kubeadm import addons, cluster_api
+from kubette.machines import spec
+
+
+def offer(kubeconfig: Path) -> None:
+    """Raises PhaseError."""
+    try:
+        asyncio.run(_offer(kubeconfig))
+    except rest.FAILURES as error:
+        raise PhaseError(
+            "kube-apiserver", f"cannot write the default StorageClass and the metrics API: {error or type(error).__name__}", []
+        ) from error
+
+
+async def _offer(kubeconfig: Path) -> None:
+    async with cluster_api.connect(kubeconfig) as api:
+        found, _ = await cluster_api.retried(lambda: api.list_all(resources.STORAGECLASSES))
+        # An earlier release's kube-proxy did not enforce network policies, and may not read them.
+        objects = [*addons.network_policies(), *([] if found else addons.storage_class())]
+        if await cluster_api.retried(lambda: _wants_metrics(api)):
+            objects += addons.metrics_api(spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
+        await cluster_api.retried(lambda: cluster_api.ensure_all(api, objects))
+
+
+async def _wants_metrics(api: rest.Client) -> bool:
+    """Where nobody else serves them, and the API server has a front proxy to name its users."""
+    registered, _ = await api.list_all(resources.APISERVICES, field_selector="metadata.name=v1beta1.metrics.k8s.io")
+    published = await api.get(resources.CONFIGMAPS, client_certificates.NAMESPACE, client_certificates.CONFIG_MAP)
+    return not registered and bool((published.get("data") or {}).get("requestheader-client-ca-file"))

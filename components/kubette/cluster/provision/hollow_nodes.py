@@ -1,0 +1,162 @@
+"""The last phase of `kubette up --hollow-nodes`: a unit on the first control plane plays the nodes, under an identity of its own."""
+
+import asyncio
+import contextlib
+import datetime
+from dataclasses import dataclass
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from kubette.api import hollow_nodes
+from kubette.apimachinery import meta, status
+from kubette.client import resources, rest
+from kubette.client.informer import Informer
+from kubette.cluster.access import journal
+from kubette.cluster.access.machine_commands import Batch
+from kubette.cluster.errors import CommandError, PhaseError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import hard_way, hard_way_files, tree_writer
+from kubette.component_base import config_file, shipped_files
+from kubette.component_base.config_shape import ShapeError
+from kubette.kubeadm import cluster_api, kubeconfigs, pki
+from kubette.kubeadm.config import ConfigError
+from kubette.machines import client, clocks, layout, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+
+Object = dict[str, Any]
+
+NAME = "hollow-nodes"
+USER = f"kubette:{NAME}"
+STALL_S = 180.0  # without one more node
+_FOLDER, _UNIT = f"etc/{NAME}", f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
+_NOT_YET = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+# They are of use only where they really run.
+_ADDONS = ((resources.DEPLOYMENTS, "coredns"), (resources.DAEMONSETS, "kube-proxy"))
+_ON_MACHINES = {"nodeSelectorTerms": [{"matchExpressions": [{"key": hollow_nodes.LABEL, "operator": "DoesNotExist"}]}]}
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    file: bytes
+    plan: hollow_nodes.Plan
+
+
+def read(place: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
+    """By the file that is named, else by the one that the cluster has. Raises CommandError."""
+    if path and not cluster.hollow_nodes:
+        raise CommandError("--hollow-config needs --hollow-nodes")
+    kept = place.machine_root(cluster.control_planes[0].name) / _FOLDER / "config.yaml"
+    path = path or (str(kept) if cluster.hollow_nodes and kept.exists() else "")
+    try:
+        file = config_file.read_bytes(path) if path else b""
+        return Wanted(file, hollow_nodes.plan(config_file.parse_document(file, path, strict=True), cluster.hollow_nodes))
+    except config_file.ConfigFileError as error:
+        raise CommandError(str(error)) from None
+    except ShapeError as error:
+        raise CommandError(f"{path}: {error}") from None
+
+
+def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:
+    """Afterwards these hollow nodes are there, and no others. Raises PhaseError."""
+    machine = cluster.control_planes[0]
+    root, count = place.machine_root(machine.name), cluster.hollow_nodes
+    if not count and not (root / _UNIT).exists():
+        return
+    with progress.phase(f"Starting {count} hollow nodes" if count else "Removing the hollow nodes"):
+        try:
+            if count:
+                tree_writer.write(root, _files(place, cluster, wanted.file))
+                asyncio.run(_prepare(place))
+                _systemctl(place, machine, ["daemon-reload"], ["enable", NAME], ["restart", NAME])
+            else:
+                _systemctl(place, machine, ["disable", "--now", NAME])
+            missing = asyncio.run(settle(place.kubeconfig, wanted.plan))
+        except (*rest.FAILURES, ConfigError) as error:
+            raise PhaseError(NAME, f"cannot set up hollow nodes: {error}", []) from error
+        if missing:
+            raise PhaseError(
+                NAME,
+                f"{len(missing)} hollow nodes are not Ready, and no more became so in {STALL_S:.0f} s: {min(missing)}, …",
+                journal.tail(root, NAME),
+            )
+        if not count:
+            (root / _UNIT).unlink()
+
+
+def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_way_files.Tree:
+    machine, made = cluster.control_planes[0], hard_way_files.Tree()
+    authority = pki.load_authority(
+        place.machine_root(machine.name) / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES), "ca"
+    )
+    # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
+    leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
+    (key,) = pki.new_keys(1, "ECDSA-P256")
+    now = datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
+    ca, pair = pki.pem(authority.certificate), (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
+    made.add(f"{_FOLDER}/config.yaml", config)
+    made.add(f"{_FOLDER}/ca.crt", ca)
+    made.add_pair(f"{_FOLDER}/tls", pair)
+    made.add_yaml(f"{_FOLDER}/kubeconfig", kubeconfigs.with_certificate(f"https://{cluster.endpoint}", "kubernetes", USER, ca, *pair), 0o600)
+    made.add(
+        _UNIT, Template((shipped_files.UNITS / NAME / f"{NAME}.service").read_text()).substitute(NODES=cluster.hollow_nodes, ADDRESS=machine.address)
+    )
+    return made
+
+
+def _systemctl(place: layout.Layout, machine: spec.Machine, *commands: list[str]) -> None:
+    with client.Control(place) as control:
+        pid = next(one["pid"] for one in control.status()["machines"] if one["name"] == machine.name)
+    with Batch() as batch:
+        for words in commands:
+            batch.start(machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], place.root / "logs" / "up.log")
+            batch.wait_all()
+
+
+async def _prepare(place: layout.Layout) -> None:
+    patch = {"spec": {"template": {"spec": {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": _ON_MACHINES}}}}}}
+    async with cluster_api.connect(place.kubeconfig) as api:
+        for body in hard_way.addon(NAME, {"user": USER}):
+            await cluster_api.ensure(api, body)
+        for resource, name in _ADDONS:
+            try:
+                await api.patch(resource, "kube-system", name, patch)
+            except status.ApiError as error:
+                if not status.is_not_found(error):
+                    raise
+
+
+async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
+    """Deletes the nodes of an earlier plan, and waits for those of this one; answers who did not come."""
+    names = {node.name for node in plan.nodes}
+    missing, progressed = set(names), asyncio.Event()
+
+    def seen(node: Object) -> None:
+        if meta.name(node) in missing and _is_settled(node, plan):
+            missing.remove(meta.name(node))
+            progressed.set()
+
+    async with cluster_api.connect(kubeconfig) as api, Scope() as scope:
+        present, _ = await api.list_all(resources.NODES, label_selector=hollow_nodes.LABEL, metadata_only=True)
+        for name in set(map(meta.name, present)) - names:
+            await api.delete(resources.NODES, "", name)
+        nodes = Informer(api, resources.NODES, label_selector=hollow_nodes.LABEL)
+        nodes.on_change(seen)
+        scope.start(nodes.run())
+        with contextlib.suppress(TimeoutError):
+            while missing:
+                progressed.clear()
+                await asyncio.wait_for(progressed.wait(), STALL_S)
+    return missing
+
+
+def _is_settled(node: Object, plan: hollow_nodes.Plan) -> bool:
+    """It takes pods, or is not meant to."""
+    if plan.of_node(node, SYSTEM_CLOCK.wall()).settings.get("state", hollow_nodes.READY) != hollow_nodes.READY:
+        return True
+    return (
+        "podCIDR" in node["spec"]
+        and meta.is_condition_true(node, "Ready")
+        and not any(one["key"] in _NOT_YET for one in node["spec"].get("taints") or ())
+    )

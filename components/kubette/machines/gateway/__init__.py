@@ -1,0 +1,8 @@
+"""The gateway: one process that gives a cluster what a cloud would.
+
+`app` runs the API load balancer, node ports, `egress/`, `local_path/` volumes and `resource_metrics/`.
+"""
+
+from kubette.stdx import moved
+
+__getattr__ = moved.names(__name__)

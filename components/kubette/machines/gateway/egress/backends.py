@@ -1,0 +1,76 @@
+"""Who carries a cluster's packets to the host's network: the first of slirp4netns, our relay and pasta that works here, and the next when it ends."""
+
+import asyncio
+import functools
+import os
+import shutil
+import signal
+import socket
+import subprocess
+from collections.abc import Callable
+
+from kubette.component_base import logs
+from kubette.machines import namespaces, spec
+from kubette.machines.gateway.egress import relay, sockets, uplink
+from kubette.stdx import descriptors
+
+log = logs.logger(__name__)
+
+START_TIMEOUT_S, START_POLL_S = 10.0, 0.01
+RETRY_S = 10.0
+SWITCH = "/proc/self/fd/0"  # pasta first gives up the right to look at our /proc, and closes all other descriptors
+# Each is told to leave out the host's loopback, names, and ports that lead inwards.
+ARGUMENTS = {
+    "pasta": (
+        "--foreground --quiet --ipv4-only --no-dhcp --no-map-gw --runas=0 --tcp-ports=none --udp-ports=none --tcp-ns=none --udp-ns=none "
+        f"--address={uplink.ADDRESS} --netmask=24 --gateway={uplink.ROUTER} --ns-ifname={uplink.DEVICE} --no-netns-quit --netns={SWITCH}"
+    ),
+    "slirp4netns": f"--disable-host-loopback --disable-dns --cidr={uplink.NETWORK} --netns-type=path {SWITCH} {uplink.DEVICE}",
+}
+
+
+async def keep_open(choice: str, pod_network: str, host: sockets.Host, report: Callable[[dict[str, str]], None]) -> None:
+    """For ever. `report` hears of the `carrier`, or of the `error` while there is none."""
+    installed = [name for name in spec.CARRIERS if name not in ARGUMENTS or shutil.which(name)]
+    failures: dict[str, str] = {}
+    while True:
+        for name in installed if choice == "auto" else [choice]:
+            ready = functools.partial(report, {"carrier": name})
+            try:
+                await asyncio.to_thread(uplink.reset, pod_network)
+                await (_run(name, host, ready) if name in ARGUMENTS else relay.carry(host, ready))
+            except OSError as error:
+                before, failures[name] = failures.get(name), error.strerror or str(error)
+                if before != failures[name]:
+                    log.warning("Way out failed", carrier=name, err=failures[name])
+        report({"error": "; ".join(f"{name}: {why}" for name, why in failures.items())})
+        await asyncio.sleep(RETRY_S)
+
+
+def _spawn(name: str) -> "subprocess.Popen[bytes]":
+    """In the host's thread. Its output goes to the gateway's log."""
+    command = [name, *ARGUMENTS[name].split()]
+    with open("/proc/self/ns/net") as switch:  # of the main thread
+        return subprocess.Popen(command, stdin=switch, preexec_fn=lambda: namespaces.die_with_parent(signal.SIGKILL))
+
+
+async def _run(name: str, host: sockets.Host, ready: Callable[[], None]) -> None:
+    """Raises OSError when the program has ended."""
+    process = await asyncio.get_running_loop().run_in_executor(host.thread, _spawn, name)
+    ended = descriptors.pidfd_open(process.pid)
+    try:
+        async with asyncio.timeout(START_TIMEOUT_S):
+            # pasta does not say when its device is there.
+            while process.poll() is None and uplink.DEVICE not in dict(socket.if_nameindex()).values():  # noqa: ASYNC110
+                await asyncio.sleep(START_POLL_S)
+        if process.poll() is None:
+            await asyncio.to_thread(uplink.route_by_tap)
+            ready()
+            await sockets.readable(ended)
+    except TimeoutError:
+        raise OSError(f"it made no device within {START_TIMEOUT_S:.0f} s") from None
+    finally:
+        os.close(ended)
+        process.kill()
+        process.wait()
+    raise OSError(f"it ended with status {process.returncode}, and logs/gateway.log has its words")

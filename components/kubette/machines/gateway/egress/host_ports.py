@@ -1,0 +1,27 @@
+"""The ports of the host's loopback that the user has opened to the cluster (`kubette up --host-ports`), at the switch's address."""
+
+import contextlib
+import socket
+
+from kubette.machines import spec
+from kubette.machines.gateway.egress import sockets
+from kubette.stdx import tasks
+
+
+async def serve(port: int, host: sockets.Host) -> None:
+    """TCP and UDP, for ever."""
+    called, target = (spec.SWITCH_ADDRESS, port), ("127.0.0.1", port)
+
+    async def forward(inside: socket.socket) -> None:
+        with await host.connect(socket.SOCK_STREAM, target) as outside:
+            await sockets.splice(inside, outside)
+
+    with sockets.bound(socket.SOCK_STREAM, called) as listener, sockets.bound(socket.SOCK_DGRAM, called) as datagrams:
+        async with tasks.Scope() as scope:
+            scope.start(sockets.accept_each(listener, forward))
+            flows = sockets.Flows(host, scope)
+            while True:
+                await sockets.readable(datagrams)
+                with contextlib.suppress(BlockingIOError):
+                    data, client = datagrams.recvfrom(sockets.CHUNK_BYTES)
+                    await flows.send(data, client, called, target)

@@ -1,0 +1,151 @@
+"""Sockets of the host's network for a process that lives on the switch, and the passing of bytes and datagrams between the two."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import socket
+import struct
+from collections.abc import Awaitable, Callable
+
+from kubette.machines.gateway.egress.packets import Address
+from kubette.stdx import tasks
+
+CHUNK_BYTES = 1 << 16  # more than any datagram
+CONNECTIONS_MAX = 4096  # a listener; the next one is closed
+FLOWS_MAX = 1024  # of datagrams, a listener; the one that was silent longest makes room
+FLOW_IDLE_S = 120.0  # as the kernel's connection tracking
+KEEP_ALIVE_S = 120  # a machine that loses its power says nothing
+ACCEPT_PAUSE_S = 0.1
+
+
+class Host:
+    """The host's network, by the one thread that stayed there."""
+
+    def __init__(self, thread: concurrent.futures.Executor) -> None:
+        self.thread = thread
+
+    async def connect(self, kind: socket.SocketKind, address: Address) -> socket.socket:
+        loop = asyncio.get_running_loop()
+        sock = await loop.run_in_executor(self.thread, socket.socket, socket.AF_INET6 if ":" in address[0] else socket.AF_INET, kind)
+        try:
+            sock.setblocking(False)
+            await loop.sock_connect(sock, address)
+        except BaseException:
+            sock.close()
+            raise
+        return sock
+
+
+def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
+    """A socket of the switch, listening if it is for connections. It may have, and speak for, any address."""
+    sock = socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)
+        sock.bind(address)
+        if kind == socket.SOCK_STREAM:
+            sock.listen(CONNECTIONS_MAX)
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
+async def readable(*sources: socket.socket | int) -> None:
+    """Until one of them is."""
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    for source in sources:
+        loop.add_reader(source, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        for source in sources:
+            loop.remove_reader(source)
+
+
+async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], Awaitable[None]]) -> None:
+    """For ever. A connection is closed when it is served, and reset when that fails."""
+    connections: set[socket.socket] = set()
+
+    async def attend(connection: socket.socket) -> None:
+        with connection:
+            try:
+                await serve(connection)
+            except OSError:
+                _reset_at_close(connection)
+            connections.remove(connection)
+
+    async with tasks.Scope() as scope:
+        while True:
+            await readable(listener)
+            try:
+                connection, _ = listener.accept()
+            except OSError:  # out of descriptors, or it was reset while it waited
+                await asyncio.sleep(ACCEPT_PAUSE_S)
+                continue
+            if len(connections) >= CONNECTIONS_MAX:
+                connection.close()
+                continue
+            connection.setblocking(False)
+            connections.add(connection)
+            scope.start(attend(connection))
+
+
+def _reset_at_close(sock: socket.socket) -> None:
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+
+async def splice(inside: socket.socket, outside: socket.socket) -> None:
+    """Until both directions have ended. A reset is passed on: half an answer must not look like a whole one."""
+    inside.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    inside.setsockopt(socket.SOL_TCP, socket.TCP_KEEPIDLE, KEEP_ALIVE_S)
+    try:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(_copy(inside, outside))
+            group.create_task(_copy(outside, inside))
+    except* OSError:
+        _reset_at_close(inside)
+        _reset_at_close(outside)
+
+
+async def _copy(source: socket.socket, target: socket.socket) -> None:
+    loop = asyncio.get_running_loop()
+    target.setsockopt(socket.SOL_TCP, socket.TCP_NODELAY, 1)
+    while data := await loop.sock_recv(source, CHUNK_BYTES):
+        await loop.sock_sendall(target, data)
+    target.shutdown(socket.SHUT_WR)
+
+
+class Flows:
+    """Datagrams: each pair of a client and what it calls has two connected sockets, for as long as it talks."""
+
+    def __init__(self, host: Host, scope: tasks.Scope) -> None:
+        self._host, self._scope = host, scope
+        self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}  # the latest to talk is the last
+
+    async def send(self, data: bytes, client: Address, called: Address, target: Address) -> None:
+        """What a listener has received, one after the other. Once there is a flow, the kernel gives its datagrams to its own socket."""
+        key = client, called
+        with contextlib.suppress(OSError):  # a datagram may be lost
+            if key not in self._flows:
+                outside = await self._host.connect(socket.SOCK_DGRAM, target)
+                if len(self._flows) >= FLOWS_MAX:
+                    self._flows.pop(next(iter(self._flows)))[1].cancel()
+                self._flows[key] = outside, self._scope.start(self._carry(client, called, outside))
+            self._flows[key][0].send(data)
+
+    async def _carry(self, client: Address, called: Address, outside: socket.socket) -> None:
+        key = client, called
+        with contextlib.suppress(OSError), outside, bound(socket.SOCK_DGRAM, called) as inside:  # TimeoutError is one
+            inside.connect(client)
+            while True:
+                async with asyncio.timeout(FLOW_IDLE_S):
+                    await readable(inside, outside)
+                self._flows[key] = self._flows.pop(key)
+                with contextlib.suppress(BlockingIOError):
+                    inside.send(outside.recv(CHUNK_BYTES))
+                with contextlib.suppress(BlockingIOError):
+                    data, sender = inside.recvfrom(CHUNK_BYTES)
+                    if sender == client:  # another one's may have come between bind and connect
+                        outside.send(data)
+        del self._flows[key]

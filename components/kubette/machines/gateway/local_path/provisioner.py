@@ -1,0 +1,152 @@
+"""Does what `plan.py` decides: folders on the machines' disks, PersistentVolumes in the API (upstream: sig-storage-lib-external-provisioner, external-resizer)."""
+
+import asyncio
+import uuid
+from typing import Any
+
+from kubette.api import volumes
+from kubette.apimachinery import meta, status, timestamps
+from kubette.client import events, resources
+from kubette.client.controller import DONE, Controller, NotYetError, Result
+from kubette.client.informer import InformerFactory
+from kubette.client.rest import Client
+from kubette.component_base import logs
+from kubette.machines import layout, spec
+from kubette.machines.gateway.local_path import folders, plan
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+
+Object = dict[str, Any]
+
+log = logs.logger(__name__)
+
+_CLAIM, _VOLUME = "claim:", "volume:"
+
+
+class Provisioner:
+    """One for each connection to the API; it keeps nothing that the API and the disks do not know."""
+
+    def __init__(self, client: Client, place: layout.Layout, cluster: spec.Cluster) -> None:
+        self._client, self._layout, self._cluster = client, place, cluster
+        # As the names of upstream's pods go: provisioner, host, and one for this run.
+        self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")
+        self._factory = InformerFactory(client)
+        self._claims = self._factory.informer(resources.PERSISTENTVOLUMECLAIMS)
+        self._volumes = self._factory.informer(resources.PERSISTENTVOLUMES)
+        self._controller = Controller("local-path", self._reconcile, (self._claims, self._volumes))
+        self._claims.on_change(lambda one: self._controller.enqueue_key(_CLAIM + meta.key(one)))
+        self._volumes.on_change(self._volume_changed)
+
+    async def run(self) -> None:
+        async with Scope() as scope:
+            self._factory.start(scope)
+            scope.start(self._recorder.run(), "events")
+            scope.start(self._controller.run(), "controller")
+            await scope.wait()
+
+    def _volume_changed(self, volume: Object) -> None:
+        self._controller.enqueue_key(_VOLUME + meta.name(volume))
+
+    async def _reconcile(self, key: str) -> Result:
+        if key.startswith(_VOLUME):
+            volume = self._volumes.get(key.removeprefix(_VOLUME))
+            if volume is not None and plan.is_to_go(volume):
+                await self._delete(volume)
+            elif volume is not None and plan.is_provided(volume) and plan.finalizers(volume) != meta.finalizers(volume):
+                await self._set_finalizers(volume, plan.finalizers(volume))
+            return DONE
+        claim = self._claims.get(key.removeprefix(_CLAIM))
+        if claim is None:
+            return DONE
+        if plan.is_ours(claim):
+            await self._provision({"apiVersion": "v1", "kind": "PersistentVolumeClaim", **claim})
+        elif plan.wants_more(claim, volume := self._volumes.get(claim["spec"].get("volumeName") or "")):
+            assert volume is not None
+            await self._grow({"apiVersion": "v1", "kind": "PersistentVolumeClaim", **claim}, volume)
+        return DONE
+
+    # A claim gets its volume
+
+    async def _provision(self, claim: Object) -> None:
+        if self._volumes.get(plan.volume_name(claim)) is not None:
+            return  # The binder's turn.
+        storage_class = await self._find(resources.STORAGECLASSES, volumes.class_of(claim))
+        if storage_class is None or storage_class.get("provisioner") != plan.PROVISIONER or not plan.is_due(claim, storage_class):
+            return
+        name = meta.annotations(claim).get(volumes.SELECTED_NODE) or ""
+        node = await self._find(resources.NODES, name)
+        machine = plan.machine_of(node, name, self._cluster.nodes)
+        if name and (node is None or machine is None):
+            await self._choose_again(claim, name)
+            return
+        self._tell(claim, events.NORMAL, "Provisioning", f'External provisioner is provisioning volume for claim "{meta.key(claim)}"')
+        try:
+            volume = plan.volume_for(claim, storage_class, node)
+            assert machine is not None
+            await asyncio.to_thread(folders.make, self._layout.machine_root(machine.name), plan.BASE, plan.folder_of(volume)[1])
+        except (plan.Refused, OSError) as error:
+            self._tell(
+                claim, events.WARNING, "ProvisioningFailed", f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
+            )
+            raise NotYetError(str(error)) from error
+        try:
+            await self._client.create(resources.PERSISTENTVOLUMES, "", volume)
+        except status.ApiError as error:
+            if not status.is_already_exists(error):
+                raise
+        log.info("Provisioned volume", volume=meta.name(volume), claim=meta.key(claim), machine=machine.name)
+        self._tell(claim, events.NORMAL, "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
+
+    async def _choose_again(self, claim: Object, node: str) -> None:
+        """The node went between the scheduler's word and ours: without it the pod is scheduled anew."""
+        self._tell(claim, events.WARNING, "ProvisioningFailed", f'nodes "{node}" not found')
+        marks = {key: value for key, value in meta.annotations(claim).items() if key != volumes.SELECTED_NODE}
+        await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": marks}})
+
+    async def _find(self, resource: resources.Resource, name: str) -> Object | None:
+        if not name:
+            return None
+        try:
+            return await self._client.get(resource, "", name)
+        except status.ApiError as error:
+            if status.is_not_found(error):
+                return None
+            raise
+
+    # A volume goes
+
+    async def _delete(self, volume: Object) -> None:
+        now = await self._find(resources.PERSISTENTVOLUMES, meta.name(volume))
+        if now is None or meta.uid(now) != meta.uid(volume) or not plan.is_to_go(now):
+            return  # Data hangs on it: the cache was behind.
+        try:
+            name, parts = plan.folder_of(now)
+            machine = plan.machine_of(await self._find(resources.NODES, name), name, self._cluster.nodes)
+            if machine is not None:
+                await asyncio.to_thread(folders.remove, self._layout.machine_root(machine.name), plan.BASE, parts)
+        except (plan.Refused, OSError) as error:
+            self._tell({"apiVersion": "v1", "kind": "PersistentVolume", **now}, events.WARNING, "VolumeFailedDelete", str(error))
+            raise NotYetError(str(error)) from error
+        if not meta.is_being_deleted(now):
+            now = await self._client.delete(resources.PERSISTENTVOLUMES, "", meta.name(now), uid=meta.uid(now))
+            log.info("Deleted volume", volume=meta.name(volume))
+        if plan.FINALIZER in meta.finalizers(now):
+            await self._set_finalizers(now, [one for one in meta.finalizers(now) if one != plan.FINALIZER])
+
+    async def _set_finalizers(self, volume: Object, wanted: list[str]) -> None:
+        await self._client.update(resources.PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": wanted}})
+
+    # A claim grows
+
+    async def _grow(self, claim: Object, volume: Object) -> None:
+        now = timestamps.format_time(SYSTEM_CLOCK.wall())
+        claim = await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.growing(claim, now)}, "status")
+        self._tell(claim, events.NORMAL, "Resizing", f"External resizer is resizing volume {meta.name(volume)}")
+        capacity = {**volume["spec"]["capacity"], "storage": plan.requested(claim)}
+        if capacity != volume["spec"]["capacity"]:
+            await self._client.update(resources.PERSISTENTVOLUMES, {**volume, "spec": {**volume["spec"], "capacity": capacity}})
+        claim = await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.grown(claim)}, "status")
+        self._tell(claim, events.NORMAL, "VolumeResizeSuccessful", "Resize volume succeeded")
+
+    def _tell(self, obj: Object, kind: str, reason: str, message: str) -> None:
+        self._recorder.event(obj, kind, reason, message)

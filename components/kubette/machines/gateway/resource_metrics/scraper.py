@@ -1,0 +1,67 @@
+"""Reads kubelets, through the API server, and only while somebody asks: a cluster without `kubectl top` and autoscalers pays nothing."""
+
+import asyncio
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from kubette.client import resources
+from kubette.client.rest import FAILURES, Client
+from kubette.component_base import logs
+from kubette.machines.gateway.resource_metrics import usage
+from kubette.machines.gateway.resource_metrics.usage import Reading, Usage
+from kubette.stdx import cluster_time
+from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
+
+FRESH_S = 5.0  # for this long an outcome is told again, a failure too
+WINDOW_S_MIN, WINDOW_S_MAX = 1.0, 50.0  # an older reading says little of now: two new ones are taken
+NODES_AT_ONCE = 32  # each costs the API server two connections
+TIMEOUT_S = 5.0
+
+
+@dataclass(slots=True)
+class _Node:
+    turn: asyncio.Lock = field(default_factory=asyncio.Lock)
+    fresh_until: float = float("-inf")
+    reading: Reading | None = None
+    usage: Usage | None = None
+
+
+class Scraper:
+    def __init__(self, client: Client, clock: Clock) -> None:
+        self._client, self._clock = client, clock
+        self._nodes: dict[str, _Node] = {}
+        self._asking = asyncio.Semaphore(NODES_AT_ONCE)
+
+    async def usage(self, names: Collection[str]) -> dict[str, Usage]:
+        """Of those of these nodes that answer."""
+        oldest = self._clock.monotonic() - WINDOW_S_MAX
+        self._nodes = {name: node for name, node in self._nodes.items() if node.turn.locked() or node.fresh_until > oldest}
+        found = await asyncio.gather(*map(self._usage_of, names))
+        return {name: one for name, one in zip(names, found, strict=True) if one is not None}
+
+    async def _usage_of(self, name: str) -> Usage | None:
+        node = self._nodes.setdefault(name, _Node())
+        async with node.turn:
+            if self._clock.monotonic() >= node.fresh_until:
+                try:
+                    node.usage = await self._measure(name, node)
+                except (*FAILURES, TimeoutError, KeyError) as error:
+                    log.error("Failed to scrape node", err=repr(error), node=name)
+                    node.reading = node.usage = None
+                node.fresh_until = self._clock.monotonic() + FRESH_S
+            return node.usage
+
+    async def _measure(self, name: str, node: _Node) -> Usage:
+        first, last = node.reading, await self._read(name)
+        if first is None or last.at - first.at > WINDOW_S_MAX:
+            await asyncio.sleep(WINDOW_S_MIN)
+            first, last = last, await self._read(name)
+        node.reading = last
+        return usage.between(first, last)
+
+    async def _read(self, name: str) -> Reading:
+        async with self._asking, asyncio.timeout(TIMEOUT_S):
+            summary = await self._client.request("GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"})
+        return Reading(self._clock.monotonic(), summary, cluster_time.lead_s())

@@ -1,0 +1,96 @@
+"""The routes. Who asks is learnt from the API server's front proxy or a token, and whether he may by a SubjectAccessReview."""
+
+import contextlib
+import ssl
+from typing import Any
+
+from aiohttp import web
+
+from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.status import ApiError
+from kubette.client import resources
+from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCertificates
+from kubette.client.delegated_auth import DelegatedAuth, ResourceAttributes
+from kubette.client.rest import FAILURES, Client
+from kubette.client.transport import TransportError
+from kubette.component_base import http_server, self_signed
+from kubette.machines.gateway.resource_metrics import documents
+from kubette.machines.gateway.resource_metrics.documents import API_VERSION, GROUP, KINDS, ROOT, VERSION
+from kubette.machines.gateway.resource_metrics.scraper import Scraper
+from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+
+Object = dict[str, Any]
+
+
+class MetricsServer:
+    def __init__(self, client: Client, address: str, port: int, clock: Clock = SYSTEM_CLOCK) -> None:
+        self._client, self._address, self._port, self._clock = client, address, port, clock
+        self._certificates = ClientCertificates(lambda: self_signed.server_context(address))
+        self._auth = DelegatedAuth(client, self._certificates)
+        self._scraper = Scraper(client, clock)
+        self._documents = documents.by_path()
+
+    async def run(self) -> None:
+        """Serve until cancelled."""
+        app = web.Application()
+        for path in self._documents:
+            app.router.add_get(path, self._describe)
+        for path in (
+            "{resource:nodes|pods}",
+            "{resource:nodes}/{name}",
+            *(f"namespaces/{{namespace}}/{{resource:pods}}{end}" for end in ("", "/{name}")),
+        ):
+            app.router.add_route("*", f"{ROOT}/{path}", self._handle)
+        async with http_server.serving(app, self._address, self._port, lambda: self._certificates.context):
+            await self._certificates.follow(self._client)
+
+    async def _describe(self, request: web.Request) -> web.Response:
+        """To anybody: it is the same in every cluster, and an API server that has lost its front proxy's flags keeps a whole discovery."""
+        if self._certificates.context.verify_mode == ssl.CERT_NONE:
+            # The watch may still be backing off from before there was an API server, and this answer makes the API available.
+            with contextlib.suppress(*FAILURES):
+                self._certificates.replace([await self._client.get(resources.CONFIGMAPS, NAMESPACE, CONFIG_MAP)])
+        return web.json_response(self._documents[request.path])
+
+    async def _handle(self, request: web.Request) -> web.Response:
+        try:
+            return web.json_response(await self._answer(request))
+        except (ApiError, TransportError) as error:
+            failure = error if isinstance(error, ApiError) else status.service_unavailable(str(error))
+            return web.json_response(failure.to_status(), status=failure.code)
+
+    async def _answer(self, request: web.Request) -> Object:
+        resource, namespace, name = (request.match_info.get(part, "") for part in ("resource", "namespace", "name"))
+        user = await self._auth.authenticate(request)
+        if user is None:
+            raise status.unauthorized()
+        if request.method != "GET" or request.query.get("watch", "0").lower() not in ("0", "false"):
+            raise status.method_not_allowed()
+        await self._auth.authorize_resource(user, ResourceAttributes("get" if name else "list", GROUP, VERSION, resource, namespace, name))
+        measured = resources.PODS if resource == "pods" else resources.NODES
+        if name:
+            objects = [await self._client.get(measured, namespace, name)]
+        else:
+            labels, fields = request.query.get("labelSelector", ""), request.query.get("fieldSelector", "")
+            objects, _ = await self._client.list_all(measured, namespace, label_selector=labels, field_selector=fields)
+        items = await (self._of_pods(objects) if resource == "pods" else self._of_nodes(objects))
+        if name and not items:
+            raise status.not_found(f"{KINDS[resource].lower()}.{GROUP}", meta.key(objects[0]))
+        if "as=Table" in request.headers.get("Accept", ""):
+            return documents.table(items)
+        if name:
+            return {"kind": KINDS[resource], "apiVersion": API_VERSION, **items[0]}
+        return {"kind": f"{KINDS[resource]}List", "apiVersion": API_VERSION, "metadata": {}, "items": items}
+
+    async def _of_nodes(self, nodes: list[Object]) -> list[Object]:
+        found = await self._scraper.usage([meta.name(one) for one in nodes])
+        return [self._item(one, used.node) for one in nodes if (used := found.get(meta.name(one))) and used.node]
+
+    async def _of_pods(self, pods: list[Object]) -> list[Object]:
+        found = await self._scraper.usage({one["spec"]["nodeName"] for one in pods if one["spec"].get("nodeName")})
+        placed = [(one, found[one["spec"]["nodeName"]]) for one in pods if one["spec"].get("nodeName") in found]
+        return [self._item(one, used) for one, node in placed if (used := node.pods.get((meta.namespace(one), meta.name(one))))]
+
+    def _item(self, obj: Object, used: Object) -> Object:
+        kept = {key: obj["metadata"][key] for key in ("name", "namespace", "labels") if key in obj["metadata"]}
+        return {"metadata": {**kept, "creationTimestamp": timestamps.format_time(self._clock.wall())}, **used}

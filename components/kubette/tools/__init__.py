@@ -1,0 +1,1 @@
+"""Tools that work on an existing cluster: faults, checks, diagnosis, exercises, snapshots and the web page."""

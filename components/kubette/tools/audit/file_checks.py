@@ -1,0 +1,61 @@
+"""Pure: looks at the modes and owners of files."""
+
+import shlex
+from collections.abc import Iterator
+
+from kubette.tools.audit.check import Look, Shortfall
+from kubette.tools.audit.facts import ETCD, Facts, File
+
+_READABLE = 0o644
+
+
+def _files(facts: Facts, purpose: str, endings: tuple[str, ...] = ("",)) -> Iterator[tuple[str, File]]:
+    return ((machine.name, file) for machine in facts.machines for file in machine.files.get(purpose, ()) if file.path.endswith(endings))
+
+
+def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: str = "") -> Look:
+    """No right beyond `most`. The excuses hold for a file that others can read, never for one that they can change."""
+
+    def look(facts: Facts) -> Iterator[Shortfall | None]:
+        excuse = f"kubeadm leaves it so: {kubeadm}" if kubeadm and facts.style == "kubeadm" else judgement
+        for machine, file in _files(facts, purpose, endings or ("",)):
+            seen, remedy = f"{file.path} has mode {file.mode:o}", _chmod(file.path, most)
+            yield Shortfall(machine, seen, remedy, "" if file.mode & ~_READABLE else excuse) if file.mode & ~most else None
+
+    return look
+
+
+def _chmod(path: str, wanted: int) -> str:
+    """A machine's /usr is read-only; a unit of the same name in /etc takes the place of one there."""
+    if path.startswith("/usr/lib/systemd/"):
+        return f"install -D -m {wanted:o} {shlex.quote(path)} {shlex.quote(path.replace('/usr/lib', '/etc', 1))}; systemctl daemon-reload"
+    return f"chmod {wanted:o} {shlex.quote(path)}"
+
+
+def owner(purpose: str) -> Look:
+    """root's; or, on a control plane that does not run as root, of the user that one of its components runs as."""
+
+    def look(facts: Facts) -> Iterator[Shortfall | None]:
+        users = {machine.name: {process.user for process in machine.processes.values()} - {"root"} for machine in facts.machines}
+        for machine, file in _files(facts, purpose):
+            is_right = (file.owner, file.group) == ("root", "root") or file.owner in users[machine]
+            yield None if is_right else _owned(machine, file, f"chown root:root {shlex.quote(file.path)}")
+
+    return look
+
+
+def etcd_owns_its_data(facts: Facts) -> Iterator[Shortfall | None]:
+    for machine, process in facts.running(ETCD):
+        for folder in machine.files.get("etcd data", ()):
+            path = shlex.quote(folder.path)
+            if folder.owner != process.user:
+                yield _owned(machine.name, folder, f"chown -R {process.user}: {path}")
+            elif process.user == "root":
+                remedy = f"run etcd as a user of its own, and give it {path} and its keys"
+                yield _owned(machine.name, folder, remedy, "etcd runs as root, as kubeadm and the hard way set it up")
+            else:
+                yield None
+
+
+def _owned(machine: str, file: File, remedy: str, excuse: str = "") -> Shortfall:
+    return Shortfall(machine, f"{file.path} belongs to {file.owner}:{file.group}", remedy, excuse)

@@ -1,0 +1,56 @@
+"""Collects the facts of an audit: a survey on each machine, all at once, and the roles from the API. What cannot be had is named, never passed over."""
+
+import asyncio
+import functools
+from pathlib import Path
+
+from kubette.api import default_roles
+from kubette.client import kubeconfig, resources, rest
+from kubette.cluster.access import admin_kubeconfig, on_machines
+from kubette.cluster.errors import CommandError
+from kubette.machines import client, layout, spec
+from kubette.tools.audit import survey
+from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER, Facts, Machine, Object
+
+SURVEY_TIMEOUT_S = 60.0
+API_TIMEOUT_S = 20.0
+LISTED = (resources.CLUSTERROLES, resources.CLUSTERROLEBINDINGS, resources.ROLES, resources.ROLEBINDINGS, resources.SERVICEACCOUNTS)
+
+
+def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
+    """Of a cluster that runs."""
+    with client.Control(place) as control:
+        states = {each["name"]: each for each in control.status()["machines"]}
+    powered = {name: each["pid"] for name, each in states.items() if each["state"] == "running"}
+    started = {name: on_machines.start(pid, functools.partial(survey.tell, name)) for name, pid in powered.items()}
+    surveys = {name: on_machines.finish(one, SURVEY_TIMEOUT_S) for name, one in started.items()}
+    machines: list[Machine] = []
+    unexamined: list[str] = []
+    for machine in cluster.machines:
+        done = surveys.get(machine.name)
+        if done is None:
+            unexamined.append(f"machine {machine.name} is {states[machine.name]['state']}")
+        elif done.code:
+            unexamined.append(f"machine {machine.name} did not answer: {done.output.strip().rpartition(chr(10))[2] or 'time is up'}")
+        else:
+            machines.append(survey.read(done.output))
+            unexamined += [f"{one} does not run on {machine.name}" for one in _expected(cluster, machine) if one not in machines[-1].processes]
+    objects = None
+    try:
+        objects = asyncio.run(_list(admin_kubeconfig.of_cluster(place, cluster)))
+    except (*rest.FAILURES, CommandError, OSError, kubeconfig.KubeconfigError) as error:
+        unexamined.append(f"roles and accounts: {error}")
+    return Facts(cluster.style, tuple(machines), objects, tuple(default_roles.load()), tuple(unexamined))
+
+
+def _expected(cluster: spec.Cluster, machine: spec.Machine) -> list[str]:
+    return [
+        *([ETCD] if machine in cluster.etcd_members else []),
+        *([API_SERVER, CONTROLLER_MANAGER, SCHEDULER] if machine in cluster.control_planes else []),
+        *([KUBELET, PROXY] if machine in cluster.nodes else []),
+    ]
+
+
+async def _list(path: Path) -> tuple[Object, ...]:
+    async with rest.Client(kubeconfig.from_file(str(path)), user_agent="kubette", timeout_s=API_TIMEOUT_S) as api:
+        return tuple([{**one, "kind": resource.kind} for resource in LISTED for one in (await api.list_all(resource))[0]])

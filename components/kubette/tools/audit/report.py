@@ -1,0 +1,51 @@
+"""Pure: how the results of an audit are shown."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict
+from typing import Any
+
+from kubette.tools.audit import benchmark
+from kubette.tools.audit.check import Result, Shortfall, Status
+
+
+def has_passed(results: Sequence[Result], unexamined: Sequence[str]) -> bool:
+    return not unexamined and all(result.status is not Status.FAIL for result in results)
+
+
+def _totals(results: Sequence[Result]) -> dict[str, int]:
+    return {status.value: sum(1 for result in results if result.status is status) for status in Status}
+
+
+def text(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> str:
+    """A line a check, and below it what falls short."""
+    lines = []
+    for number, title in benchmark.SECTIONS.items():
+        if section := [result for result in results if result.number.startswith(f"{number}.")]:
+            lines += [f"{number} {title}", *(line for result in section for line in _lines(result)), ""]
+    lines += [f"Not examined: {what}" for what in unexamined]
+    totals = ", ".join(f"{count} {status}" for status, count in _totals(results).items())
+    verdict = "passes" if has_passed(results, unexamined) else "does not pass"
+    return "\n".join([*lines, f'Cluster "{cluster}" {verdict} ({benchmark.NAME}): {totals}.'])
+
+
+def _lines(result: Result) -> Iterator[str]:
+    yield f"[{result.status}] {result.number} {result.title}" + (" (nothing here to judge)" if result.status is Status.INFO else "")
+    alike: dict[Shortfall, list[str]] = {}  # what is the same in many places is said once
+    for one in result.shortfalls:
+        alike.setdefault(Shortfall("", one.seen, one.remedy, one.excuse), []).append(one.where)
+    for one, places in alike.items():
+        yield f"    seen: {', '.join(places)}: {one.seen}"
+        if one.excuse:
+            yield f"    why:  {one.excuse}"
+        yield f"    do:   {one.remedy}"
+
+
+def document(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> dict[str, Any]:
+    return {
+        "cluster": cluster,
+        "benchmark": benchmark.NAME,
+        "passed": has_passed(results, unexamined),
+        "totals": _totals(results),
+        "unexamined": list(unexamined),
+        "checks": [asdict(result) for result in results],
+    }

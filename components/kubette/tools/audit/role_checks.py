@@ -1,0 +1,140 @@
+"""Pure: looks at who holds dangerous rights, beyond the policy that Kubernetes itself makes.
+
+Whether somebody needs a right is a person's judgement, so a warning. It is a failure when everybody has it, or when it came by a change to a default role.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+
+from kubette.api import policy_rules
+from kubette.tools.audit.check import Look, Shortfall
+from kubette.tools.audit.facts import Facts, Object
+
+_EVERYBODY = ("Group system:authenticated", "Group system:unauthenticated", "Group system:serviceaccounts", "User system:anonymous")
+_NEEDED = "whether it is needed is yours to judge"
+_ADMIN, _MASTERS = "cluster-admin", "system:masters"
+
+
+@dataclass(frozen=True, slots=True)
+class Name:
+    kind: str
+    name: str
+    namespace: str = ""
+
+    def __str__(self) -> str:
+        """As kubectl takes it."""
+        return f"{self.kind.lower()} {self.name}" + (f" -n {self.namespace}" if self.namespace else "")
+
+
+@dataclass(frozen=True, slots=True)
+class Grant:
+    binding: Name
+    role: Name
+    subject: str
+
+    @property
+    def is_to_everybody(self) -> bool:
+        """The account `default` is that of every pod which names none."""
+        return self.subject in _EVERYBODY or (self.subject.startswith("ServiceAccount ") and self.subject.endswith("/default"))
+
+
+def _name(obj: Object) -> Name:
+    return Name(obj["kind"], obj["metadata"]["name"], obj["metadata"].get("namespace", ""))
+
+
+def _roles(objects: Iterable[Object]) -> dict[Name, Object]:
+    return {_name(one): one for one in objects if one["kind"] in ("Role", "ClusterRole")}
+
+
+def _grants(objects: Iterable[Object]) -> Iterator[Grant]:
+    for binding in (one for one in objects if "roleRef" in one):
+        name, reference = _name(binding), binding["roleRef"]
+        role = Name(reference["kind"], reference["name"], name.namespace if reference["kind"] == "Role" else "")
+        for subject in binding.get("subjects") or ():
+            account = f"{subject.get('namespace') or name.namespace}/" if subject["kind"] == "ServiceAccount" else ""
+            yield Grant(name, role, f"{subject['kind']} {account}{subject['name']}")
+
+
+def _added_grants(facts: Facts) -> list[Grant]:
+    defaults = set(_grants(facts.defaults))
+    return [grant for grant in _grants(facts.objects or ()) if grant not in defaults]
+
+
+def _granted(grant: Grant, what: str) -> Shortfall:
+    remedy = f"bind a narrower role to whoever needs one, then take that subject away: kubectl edit {grant.binding}"
+    return Shortfall(str(grant.binding), f"{grant.subject} {what}", remedy, "" if grant.is_to_everybody else _NEEDED)
+
+
+def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator[Shortfall]:
+    """Default roles that have something which they were made without. Aggregated ones are made to be added to."""
+    defaults = _roles(facts.defaults)
+    for name, role in _roles(facts.objects or ()).items():
+        if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
+            yield Shortfall(str(name), f"this default role was changed, and {what}", f"take the rule away: kubectl edit {name}")
+
+
+def _of_the_api(look: Callable[[Facts], Iterable[Shortfall]]) -> Look:
+    return lambda facts: [] if facts.objects is None else [None, *look(facts)]
+
+
+def right(verbs: str, group: str, resources: str, what: str) -> Look:
+    """Any of these verbs on any of these resources, be it for one name alone. `what` goes on from "may"."""
+    wanted = [{"verbs": [verb], "apiGroups": [group], "resources": [resource]} for verb in verbs.split() for resource in resources.split()]
+
+    def has(role: Object) -> bool:
+        rules = [{key: value for key, value in rule.items() if key != "resourceNames"} for rule in role.get("rules") or ()]
+        return len(policy_rules.uncovered(rules, wanted)) < len(wanted)
+
+    def look(facts: Facts) -> Iterator[Shortfall]:
+        yield from _widened(facts, has, f"may {what}")
+        roles = _roles(facts.objects or ())
+        for grant in _added_grants(facts):
+            # Administrators may everything, and have a check of their own.
+            if grant.role.name != _ADMIN and has(roles.get(grant.role, {})):
+                yield _granted(grant, f"may {what}, by {grant.role}")
+
+    return _of_the_api(look)
+
+
+def any_of(*looks: Look) -> Look:
+    return lambda facts: [found for look in looks for found in look(facts)]
+
+
+@_of_the_api
+def administrators(facts: Facts) -> Iterator[Shortfall]:
+    return (_granted(grant, f"is {_ADMIN}") for grant in _added_grants(facts) if grant.role == Name("ClusterRole", _ADMIN))
+
+
+@_of_the_api
+def wildcards(facts: Facts) -> Iterator[Shortfall]:
+    def of(role: Object) -> list[Object]:
+        return [rule for rule in role.get("rules") or () if any("*" in (rule.get(key) or ()) for key in ("verbs", "apiGroups", "resources"))]
+
+    defaults = _roles(facts.defaults)
+    of_everybody = {grant.role for grant in _grants(facts.objects or ()) if grant.is_to_everybody}
+    for name, role in _roles(facts.objects or ()).items():
+        made = defaults.get(name)
+        for rule in of(role):
+            if made is None or policy_rules.uncovered(made["rules"], [rule]):
+                is_wrong = name in of_everybody or (made is not None and "aggregationRule" not in made)
+                remedy = f"name what is needed: kubectl edit {name}"
+                yield Shortfall(str(name), f"it has the rule {policy_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED)
+
+
+@_of_the_api
+def default_accounts(facts: Facts) -> Iterator[Shortfall]:
+    for account in facts.objects or ():
+        name = _name(account)
+        if (name.kind, name.name) == ("ServiceAccount", "default") and account.get("automountServiceAccountToken") is not False:
+            remedy = """kubectl patch serviceaccount default -n NAMESPACE -p '{"automountServiceAccountToken": false}'"""
+            yield Shortfall(name.namespace, "pods get the token of the account default", remedy, "Kubernetes makes these accounts so")
+
+
+def masters(facts: Facts) -> Iterator[Shortfall | None]:
+    """kubeadm's super-admin.conf is the one for emergencies."""
+    for machine in facts.machines:
+        for path, groups in machine.admin_groups.items():
+            remedy = f"issue its certificate for another group, and bind that to {_ADMIN}: a binding can be taken away"
+            excuse = "without a second, ordinary administrator this one is also the one for emergencies"
+            is_wrong = _MASTERS in groups and not path.endswith("/super-admin.conf")
+            yield Shortfall(machine.name, f"{path} is of {_MASTERS}", remedy, excuse) if is_wrong else None

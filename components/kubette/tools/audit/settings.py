@@ -1,0 +1,87 @@
+"""Pure: what a component was told, by flag, environment or configuration file, as one table by the names of its flags."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER, Object
+
+CONFIG_FLAGS = {ETCD: "config-file", KUBELET: "config", PROXY: "config", SCHEDULER: "config"}
+_ETCD_TLS = ("cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "auto-tls")
+# Component → flag → the field of its configuration file that says the same.
+FIELDS: dict[str, dict[str, str]] = {
+    ETCD: {
+        "data-dir": "data-dir",
+        **{flag: f"client-transport-security.{flag}" for flag in _ETCD_TLS},
+        **{f"peer-{flag}": f"peer-transport-security.{flag}" for flag in _ETCD_TLS},
+    },
+    KUBELET: {
+        "anonymous-auth": "authentication.anonymous.enabled",
+        "authorization-mode": "authorization.mode",
+        "client-ca-file": "authentication.x509.clientCAFile",
+        "event-qps": "eventRecordQPS",
+        "feature-gates": "featureGates",
+        "make-iptables-util-chains": "makeIPTablesUtilChains",
+        "pod-max-pids": "podPidsLimit",
+        "read-only-port": "readOnlyPort",
+        "rotate-certificates": "rotateCertificates",
+        "rotate-server-certificates": "serverTLSBootstrap",
+        "seccomp-default": "seccompDefault",
+        "streaming-connection-idle-timeout": "streamingConnectionIdleTimeout",
+        "tls-cert-file": "tlsCertFile",
+        "tls-cipher-suites": "tlsCipherSuites",
+        "tls-private-key-file": "tlsPrivateKeyFile",
+    },
+    PROXY: {"kubeconfig": "clientConnection.kubeconfig", "metrics-bind-address": "metricsBindAddress"},
+    SCHEDULER: {"kubeconfig": "clientConnection.kubeconfig", "profiling": "enableProfiling"},
+}
+# A kubelet without a configuration file has the defaults of its oldest releases.
+_KUBELET_WITHOUT_FILE = {"anonymous-auth": "true", "authorization-mode": "AlwaysAllow", "read-only-port": "10255"}
+# Flags whose repetitions add up; of all others the last one counts.
+_LISTS = ("authorization-mode", "disable-admission-plugins", "enable-admission-plugins", "feature-gates", "tls-cipher-suites")
+
+
+def flags_of(command: Sequence[str]) -> dict[str, str]:
+    """`--flag=value`, `--flag value`, and `--flag` alone for true."""
+    found: dict[str, str] = {}
+    words = command[1:]
+    for word, following in zip(words, (*words[1:], "-"), strict=False):
+        if word.startswith("-"):
+            name, is_whole, value = word.lstrip("-").partition("=")
+            name = name.replace("_", "-")
+            value = value if is_whole else "true" if following.startswith("-") else following
+            found[name] = f"{found[name]},{value}" if name in found and name in _LISTS else value
+    return found
+
+
+def effective(component: str, flags: Mapping[str, str], environment: Mapping[str, str], document: Object | None) -> dict[str, str]:
+    """A kubelet's flags overrule its file; the other components heed a file alone in what it can say."""
+    fields = FIELDS.get(component, {})
+    said = {flag: text for flag, path in fields.items() if (text := _text(_field(document, path)))}
+    if component == KUBELET:
+        if said.get("streaming-connection-idle-timeout") == "0s":  # in a file that stands for the default
+            del said["streaming-connection-idle-timeout"]
+        return {**(_KUBELET_WITHOUT_FILE if document is None else said), **flags}
+    if document is not None:
+        return {flag: value for flag, value in flags.items() if flag not in fields} | said
+    variables = {name.removeprefix("ETCD_").lower().replace("_", "-"): value for name, value in environment.items() if name.startswith("ETCD_")}
+    return {**(variables if component == ETCD else {}), **flags}
+
+
+def _field(document: Any, path: str) -> Any:
+    for name in path.split("."):
+        document = document.get(name) if isinstance(document, dict) else None
+    return document
+
+
+def _text(value: Any) -> str:
+    """As it would be written in a flag."""
+    match value:
+        case None:
+            return ""
+        case bool():
+            return str(value).lower()
+        case list():
+            return ",".join(map(_text, value))
+        case dict():
+            return ",".join(f"{name}={_text(one)}" for name, one in value.items())
+    return str(value)

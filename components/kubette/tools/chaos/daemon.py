@@ -1,0 +1,274 @@
+"""The keeper of a cluster's faults (`ps` shows `kubette: chaos NAME`): started by the first fault, gone with the cluster.
+
+It is inside the cluster's user namespace, where an ordinary user is root of the machines, and outside of every machine: no component knows of faults,
+and none has a switch for them. On its socket a client sends one JSON object `{"method", "params"}` and reads `{"result"}` or `{"error"}`.
+"""
+
+import contextlib
+import fcntl
+import json
+import os
+import select
+import shlex
+import socket
+import sys
+import threading
+import traceback
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from kubette.cluster import fault_journal
+from kubette.cluster.errors import CommandError
+from kubette.cluster.fault_journal import Record
+from kubette.component_base import process_title
+from kubette.component_base.flags import FlagError
+from kubette.machines import client, layout, machine, namespaces, spec
+from kubette.stdx import descriptors
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import aiming, clock_faults, disk_faults, limit_faults, names, network_faults, process_faults, questions, recovery, request
+from kubette.tools.chaos.fault import Fault
+from kubette.tools.chaos.targets import Site
+
+REQUEST_BYTES_MAX = 64 << 10
+LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
+WENT_DOWN = "the cluster went down"
+_TOLD = (CommandError, FlagError, spec.SpecError, client.ControlError, OSError)
+KINDS: dict[str, type[Fault]] = {
+    "kill": process_faults.Kill,
+    "pause": process_faults.Pause,
+    "restart": process_faults.Restart,
+    "partition": network_faults.Partition,
+    "link": network_faults.Link,
+    "disk": disk_faults.BadDisk,
+    "flip": disk_faults.Flip,
+    "cut": disk_faults.Cut,
+    "clock": clock_faults.WrongClock,
+    "limit": limit_faults.Limit,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class InForce:
+    fault: Fault
+    record: Record
+    healing: threading.Lock  # its time may be up just when somebody heals it
+
+
+class Keeper:
+    """Each client has a thread, and so has each fault."""
+
+    def __init__(self, place: layout.Layout, supervisor_pid: int) -> None:
+        self._site, self._boot = Site(place), fault_journal.boot_of(supervisor_pid)
+        self._lock = threading.Lock()
+        self._in_force: dict[int, InForce] = {}
+        self._last_id = max((record["id"] for record in fault_journal.read(place)), default=0)
+        self._before: set[recovery.Post] = set()  # what ran before the faults that are in force
+        self._methods: dict[str, Callable[..., Any]] = {
+            "Inject": self._inject,
+            "Heal": self._heal,
+            "Leader": lambda component: questions.leader(self._site, component),
+        }
+
+    def answer(self, connection: socket.socket) -> None:
+        with connection, connection.makefile("rb") as lines:
+            try:
+                asked = json.loads(lines.readline(REQUEST_BYTES_MAX))
+                answer: dict[str, Any] = {"result": self._methods[asked["method"]](**asked["params"])}
+            except _TOLD as error:
+                answer = {"error": _cause(error)}
+            except Exception as error:
+                traceback.print_exception(error)
+                answer = {"error": f"the keeper of faults failed: {error!r}; see {log_of(self._site.place)}"}
+            try:
+                connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
+            except OSError:  # Ctrl-C: nobody knows of the fault, so nobody would heal it
+                if "result" in answer and asked["method"] == "Inject":
+                    with contextlib.suppress(*_TOLD):
+                        self._heal([record["id"] for record in answer["result"]])
+
+    def _make(self, asked: request.Request) -> Fault:
+        is_power = asked.verb in process_faults.Power.SWITCHES and aiming.is_machine(self._site, asked)
+        return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
+
+    def _inject(self, words: Sequence[str]) -> list[Record]:
+        """The lines that it adds to the journal."""
+        asked = request.parse(words)
+        if asked.verb == "resume":
+            return self._heal(self._paused(asked))
+        for earlier in list(self._in_force.values()):
+            if how := earlier.fault.ended():
+                self._undo(earlier, how)
+        fault = self._make(asked)
+        try:
+            fault.aim()
+            if not self._in_force:
+                self._before = recovery.census(self._site)
+            try:
+                proof = fault.hit()
+            except BaseException:
+                fault.over.set()
+                with contextlib.suppress(*_TOLD):
+                    fault.undo()
+                raise
+        except _TOLD as error:
+            raise names.ChaosError(f"{asked.verb} did not hit: {_cause(error)}") from error
+        with self._lock:
+            self._last_id += 1
+            record: Record = {
+                "id": self._last_id,
+                "time": fault.time,
+                "event": fault_journal.HIT,
+                "fault": asked.verb,
+                "machines": fault.machines,
+                "component": fault.component,
+                "peers": fault.peers,
+                "command": shlex.join(["kubette", "chaos", *words]),
+                "proof": proof,
+                "boot": self._boot,
+                "memo": fault.memo,
+            }
+            if not self._in_force:
+                fault_journal.shorten(self._site.place)
+            self._in_force[self._last_id] = held = InForce(fault, dict(record), threading.Lock())
+            fault_journal.append(self._site.place, record)
+        if asked.verb == "restart":
+            return [record, *self._heal([record["id"]])]
+        threading.Thread(target=self._attend, args=(held,), daemon=True).start()
+        return [record]
+
+    def _paused(self, asked: request.Request) -> list[int]:
+        is_machine = aiming.is_machine(self._site, asked)
+        named = [*asked.machines, *(asked.target.split(",") if is_machine and asked.target != names.MACHINE else ())]
+        machines = set(names.machines(self._site.cluster, named))
+        found = [
+            number
+            for number, held in list(self._in_force.items())
+            if (held.fault.request.verb, held.fault.component) == ("pause", names.MACHINE if is_machine else asked.target)
+            and (not machines or machines & set(held.fault.machines))
+            and (held.fault.request.leader or not asked.leader)
+            and held.fault.request.namespace == asked.namespace
+        ]
+        if not found:
+            raise names.ChaosError(f"no fault has paused {' on '.join([asked.target, *asked.machines[:1]])}; kubette chaos list shows those in force")
+        return found
+
+    def _attend(self, held: InForce) -> None:
+        fault = held.fault
+        deadline = SYSTEM_CLOCK.monotonic() + (fault.request.for_s or float("inf"))
+        try:
+            while not fault.over.wait(min(LOOK_S, max(0.0, deadline - SYSTEM_CLOCK.monotonic()))):
+                if SYSTEM_CLOCK.monotonic() >= deadline:
+                    self._heal([held.record["id"]])
+                elif how := fault.ended():
+                    self._undo(held, how)
+        except _TOLD as error:
+            print(f"fault {held.record['id']}: {_cause(error)}", file=sys.stderr, flush=True)
+
+    def _heal(self, ids: Iterable[int]) -> list[Record]:
+        """When no fault is left, the cluster is as it was before the first: what ran then serves again."""
+        wanted = sorted(ids, reverse=True)
+        if unknown := [number for number in wanted if not 0 < number <= self._last_id]:
+            raise names.ChaosError(f"there is no fault {unknown[0]}; kubette chaos list shows those in force")
+        chosen = [held for number in wanted if (held := self._in_force.get(number))]
+        # Kills come last: a process cannot come back while its kubelet is paused or its disk is full.
+        kills = [held for held in chosen if process_faults.posts_of(held.fault)]
+        records = [self._undo(held) for held in chosen if held not in kills]
+        for held in list(kills):
+            if other := next((each for each in list(self._in_force.values()) if process_faults.keeps_away(each.fault, held.fault)), None):
+                kills.remove(held)
+                self._before.update(process_faults.posts_of(held.fault))
+                records.append(self._undo(held, held.fault.ended() or f"it is waited for when fault {other.record['id']} is healed"))
+        try:
+            recovery.bring_back(self._site, {post for held in kills for post in process_faults.posts_of(held.fault)}, until_serving=False)
+        except names.ChaosError as error:
+            for held in kills:
+                self._undo(held, str(error))
+            raise
+        records += [self._undo(held) for held in kills]
+        if not self._in_force:
+            before, self._before = self._before, set()  # what does not come back is not waited for twice
+            recovery.bring_back(self._site, before, until_serving=True, is_in_vain=lambda: bool(self._in_force))
+            self._before |= before
+        return records
+
+    def _undo(self, held: InForce, how: str = "") -> Record:
+        with held.healing:
+            if held.record["id"] in self._in_force:
+                held.fault.over.set()
+                done = held.fault.undo()
+                self._note_healed(held, how or done)
+            return held.record
+
+    def _note_healed(self, held: InForce, proof: str) -> None:
+        with self._lock:
+            if self._in_force.pop(held.record["id"], None):
+                held.record.update(time=SYSTEM_CLOCK.wall(), event=fault_journal.HEALED, proof=proof, memo={})
+                fault_journal.append(self._site.place, held.record)
+
+    def heal_leftovers(self) -> None:
+        """Of a keeper that was killed."""
+        for record in reversed(fault_journal.in_force(self._site.place)):
+            fault = self._make(request.parse(shlex.split(record["command"])[2:]))
+            fault.machines, fault.peers, fault.component, fault.memo = record["machines"], record["peers"], record["component"], record["memo"]
+            self._in_force[record["id"]] = held = InForce(fault, record, threading.Lock())
+            with contextlib.suppress(*_TOLD):
+                self._undo(held, "its keeper was killed")
+
+    def close(self) -> None:
+        """Wrong clocks and damaged files would outlast the power. The other faults are gone with it, and there is nobody to ask."""
+        for held in reversed(list(self._in_force.values())):
+            with contextlib.suppress(*_TOLD):
+                self._undo(held, WENT_DOWN)
+            with contextlib.suppress(OSError):  # the cluster's folder may be gone too
+                self._note_healed(held, WENT_DOWN)
+
+
+def _cause(error: Exception) -> str:
+    return (
+        f"{error.strerror.lower()}{f' ({error.filename})' if error.filename else ''}" if isinstance(error, OSError) and error.strerror else str(error)
+    )
+
+
+def log_of(place: layout.Layout) -> Path:
+    return place.supervisor_log.with_name("chaos.log")
+
+
+def main(place: layout.Layout) -> int:
+    """Ends when the keeper listens, in a process that is nobody's child; or when another one does."""
+    with client.Control(place) as control:
+        supervisor_pid = control.status()["pid"]
+    supervisor = descriptors.pidfd_open(supervisor_pid)
+    fault_journal.folder(place).mkdir(mode=0o700, exist_ok=True)
+    lock = os.open(fault_journal.keeper_lock(place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return 0
+    if os.stat(users := f"/proc/{supervisor_pid}/ns/user").st_ino != os.stat("/proc/self/ns/user").st_ino:
+        with open(users, "rb") as namespace:
+            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    fault_journal.keeper_socket(place).unlink(missing_ok=True)
+    with layout.in_directory_of(fault_journal.keeper_socket(place)) as name:
+        listener.bind(name)
+    listener.listen()
+    if os.fork():
+        return 0
+    os.chdir("/")
+    machine.redirect_output(machine.open_log(log_of(place)))
+    process_title.set_command_line([f"kubette: chaos {place.root.name}"], os.environ, "kubette")
+    keeper = Keeper(place, supervisor_pid)
+    keeper.heal_leftovers()
+    while supervisor not in select.select([supervisor, listener.fileno()], [], [])[0]:
+        threading.Thread(target=keeper.answer, args=(listener.accept()[0],), daemon=True).start()
+    keeper.close()
+    os._exit(0)  # without waiting for threads that wait for the cluster
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(layout.Layout(Path(sys.argv[1]))))
+    except _TOLD as refusal:
+        sys.exit(_cause(refusal))

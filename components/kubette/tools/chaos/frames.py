@@ -1,0 +1,99 @@
+"""Pure: IPv4 packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
+
+Before the Ethernet header stands virtio's, which says what the sender has left to a network card: the checksum, and cutting a large packet into
+segments. Between veth devices nobody ever does either, and the receiver checks nothing.
+"""
+
+import random
+import struct
+from dataclasses import dataclass
+
+from kubette.tools.chaos.request import Request
+
+_ETHERNET, _IP = 10, 24  # where these headers begin
+_NEEDS_CHECKSUM = 1
+_TCP, _UDP = 6, 17
+_RST = 0x04
+OVERTAKEN_S = 0.02  # how long a packet that is to be overtaken is held back
+
+
+def _checksum(data: bytes) -> bytes:
+    """RFC 1071: a sum of 16-bit words with the carry brought round is the remainder by 0xFFFF."""
+    return (-int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF).to_bytes(2)
+
+
+@dataclass(frozen=True, slots=True)
+class Frame:
+    data: bytes
+
+    @property
+    def is_tcp(self) -> bool:
+        return self.data[_IP + 9 : _IP + 10] == bytes([_TCP])
+
+    @property
+    def _transport(self) -> int:
+        return _IP + 4 * (int.from_bytes(self.data[_IP : _IP + 1]) & 0xF)
+
+    @property
+    def payload(self) -> range:
+        """Where the application's bytes are; nowhere in a fragment, or in what is neither TCP nor UDP."""
+        is_whole = not int.from_bytes(self.data[_IP + 6 : _IP + 8]) & 0x3FFF
+        if is_whole and self.is_tcp and len(self.data) >= self._transport + 20:
+            return range(self._transport + max(20, 4 * (self.data[self._transport + 12] >> 4)), len(self.data))
+        if is_whole and self.data[_IP + 9 : _IP + 10] == bytes([_UDP]):
+            return range(self._transport + 8, len(self.data))
+        return range(0)
+
+    def sent_by(self, mac_address: bytes) -> bytes:
+        return self.data[: _ETHERNET + 6] + mac_address + self.data[_ETHERNET + 12 :]
+
+    def with_bit_flipped(self, at: int, bit: int) -> "Frame":
+        """The checksum fits, as after a router with bad memory: the application gets the wrong byte."""
+        data = bytearray(self.data)
+        data[at] ^= 1 << bit
+        if not data[0] & _NEEDS_CHECKSUM:
+            field = self._transport + (16 if self.is_tcp else 6)
+            data[field : field + 2] = bytes(2)
+            pseudo = data[_IP + 12 : _IP + 20] + struct.pack("!HH", data[_IP + 9], len(data) - self._transport)
+            data[field : field + 2] = _checksum(bytes(pseudo + data[self._transport :]))
+        return Frame(bytes(data))
+
+    def resets(self) -> tuple["Frame", "Frame"]:
+        """For both ends, each in the other's name and with the sequence number that it expects (RFC 5961 §3.2)."""
+        data, tcp = self.data, self._transport
+        to, by, source, destination = (
+            data[_ETHERNET : _ETHERNET + 6],
+            data[_ETHERNET + 6 : _ETHERNET + 12],
+            data[_IP + 12 : _IP + 16],
+            data[_IP + 16 : _IP + 20],
+        )
+        return (
+            _reset(to + by, source + destination, data[tcp : tcp + 4], data[tcp + 4 : tcp + 8]),
+            _reset(by + to, destination + source, data[tcp + 2 : tcp + 4] + data[tcp : tcp + 2], data[tcp + 8 : tcp + 12]),
+        )
+
+
+def _reset(mac_addresses: bytes, addresses: bytes, ports: bytes, sequence: bytes) -> Frame:
+    ip = struct.pack("!BxH4xBB", 0x45, 40, 64, _TCP)
+    tcp = ports + sequence + struct.pack("!4xBB2x", 5 << 4, _RST)
+    tcp += _checksum(addresses + struct.pack("!HH", _TCP, 20) + tcp) + bytes(2)
+    return Frame(bytes(_ETHERNET) + mac_addresses + b"\x08\x00" + ip + _checksum(ip + addresses) + addresses + tcp)
+
+
+def compute_fate(frame: Frame, link: Request, dice: random.Random) -> tuple[list[tuple[float, Frame]], list[str]]:
+    """What arrives in its place, each after so many seconds; and the effects that took place."""
+    if dice.random() < link.loss:
+        return [], ["loss"]
+    delay_s = link.delay + dice.uniform(0, link.jitter)
+    effects = [name for name in ("delay", "jitter") if getattr(link, name)]
+    if frame.is_tcp and frame.payload and dice.random() < link.reset:
+        return [(delay_s, each) for each in frame.resets()], [*effects, "reset"]
+    if frame.payload and dice.random() < link.corrupt:
+        frame = frame.with_bit_flipped(dice.choice(frame.payload), dice.randrange(8))
+        effects.append("corrupt")
+    if dice.random() < link.reorder:
+        delay_s += dice.uniform(OVERTAKEN_S / 2, OVERTAKEN_S)
+        effects.append("reorder")
+    if dice.random() < link.duplicate:
+        return [(delay_s, frame)] * 2, [*effects, "duplicate"]
+    return [(delay_s, frame)], effects

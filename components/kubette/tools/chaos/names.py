@@ -1,0 +1,37 @@
+"""Pure: the short names that people type for machines and components."""
+
+import re
+from collections.abc import Iterable
+
+from kubette.cluster.errors import CommandError
+from kubette.machines import spec
+
+MACHINE, GATEWAY = "machine", "gateway"  # targets that are no process of a machine
+ETCD, API_SERVER = "etcd", "kube-apiserver"
+ELECTED = ("kube-controller-manager", "kube-scheduler")  # by a Lease of the same name
+COMPONENTS = ("containerd", "kubelet", ETCD, API_SERVER, *ELECTED, "kube-proxy", "coredns")
+
+
+class ChaosError(CommandError):
+    """A fault makes no sense, did not hit, or could not be healed; the text is for the user."""
+
+
+def component(word: str) -> str:
+    """`scheduler` is kube-scheduler."""
+    return f"kube-{word}" if f"kube-{word}" in COMPONENTS else word
+
+
+def maybe_machine(cluster: spec.Cluster, word: str) -> str:
+    """`cp2` is the second control plane, `node1` and `w1` the first worker. Empty when there is no such machine."""
+    if any(each.name == word for each in cluster.machines):
+        return word
+    if short := re.fullmatch(r"(cp|controlplane|w|node)([0-9]{1,4})", word):
+        among = cluster.control_planes if short[1] in ("cp", "controlplane") else cluster.workers
+        if 1 <= int(short[2]) <= len(among):
+            return among[int(short[2]) - 1].name
+    return ""
+
+
+def machines(cluster: spec.Cluster, words: Iterable[str]) -> tuple[str, ...]:
+    """Their full names, each once. Raises SpecError, which says what machines there are."""
+    return tuple(dict.fromkeys(maybe_machine(cluster, word) or cluster.machine(word).name for word in words))

@@ -1,0 +1,118 @@
+"""The proof of a fault of the network: packets of our own from one machine to another, and what becomes of them."""
+
+import contextlib
+import itertools
+import select
+import socket
+import statistics
+import struct
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import targets
+
+BURST = 20
+SILENCE_S = 0.1  # a cable of the switch delivers within the call that sends
+_STAMP = struct.Struct("!Id")
+
+
+@dataclass(frozen=True, slots=True)
+class End:
+    """A machine, or the gateway: its network namespace, and its address there."""
+
+    name: str
+    network: str
+    address: str
+
+    def open(self, kind: socket.SocketKind) -> socket.socket:
+        made = targets.in_network(self.network, lambda: socket.socket(socket.AF_INET, kind))
+        made.bind((self.address, 0))
+        return made
+
+
+class Datagrams:
+    """Numbered datagrams, one way. Each says its number and time twice, so that a flipped bit shows."""
+
+    def __init__(self, sender: End, receiver: End, stack: contextlib.ExitStack) -> None:
+        self.way = f"{sender.name} to {receiver.name}"
+        self._out, self._in = (stack.enter_context(end.open(socket.SOCK_DGRAM)) for end in (sender, receiver))
+        self._in.setblocking(False)
+        self.sent = self.corrupted = 0
+        self.arrived: list[int] = []
+        self.delays_s: list[float] = []
+
+    def fileno(self) -> int:
+        return self._in.fileno()
+
+    def send(self, count: int) -> None:
+        for _ in range(count):
+            self.sent += 1
+            with contextlib.suppress(OSError):  # the machine's own rules may forbid it
+                self._out.sendto(2 * _STAMP.pack(self.sent, SYSTEM_CLOCK.monotonic()), self._in.getsockname())
+
+    def receive(self) -> None:
+        with contextlib.suppress(BlockingIOError):
+            while data := self._in.recv(2 * _STAMP.size):
+                if data[: _STAMP.size] != data[_STAMP.size :]:
+                    self.corrupted += 1
+                    continue
+                number, sent_at = _STAMP.unpack_from(data)
+                self.arrived.append(number)
+                self.delays_s.append(SYSTEM_CLOCK.monotonic() - sent_at)
+
+    def seen(self) -> dict[str, int]:
+        """How many probes showed each effect but delay."""
+        once = list(dict.fromkeys(self.arrived))
+        return {
+            "loss": max(0, self.sent - len(once) - self.corrupted),
+            "reorder": sum(before > after for before, after in itertools.pairwise(once)),
+            "duplicate": len(self.arrived) - len(once),
+            "corrupt": self.corrupted,
+        }
+
+    @property
+    def median_delay_s(self) -> float:
+        return statistics.median(self.delays_s) if self.delays_s else 0.0
+
+
+def listen(probes: Sequence[Datagrams], for_s: float, until: Callable[[], bool] = lambda: False) -> None:
+    deadline, poller = SYSTEM_CLOCK.monotonic() + for_s, select.poll()
+    for probe in probes:
+        poller.register(probe, select.POLLIN)
+    while not until() and poller.poll(1000 * max(0.0, deadline - SYSTEM_CLOCK.monotonic())):
+        for probe in probes:
+            probe.receive()
+
+
+def open_ways(ways: Sequence[tuple[End, End]], patience_s: float) -> list[str]:
+    """Those on which a probe arrives."""
+    with contextlib.ExitStack() as stack:
+        probes = [Datagrams(sender, receiver, stack) for sender, receiver in ways]
+        for probe in probes:
+            probe.send(BURST)
+        listen(probes, patience_s, lambda: all(probe.arrived for probe in probes))
+        return [probe.way for probe in probes if probe.arrived]
+
+
+@contextlib.contextmanager
+def connection(sender: End, receiver: End, timeout_s: float) -> Iterator[Callable[[], bool]]:
+    """A TCP connection, as a function that sends a little on it and answers whether it was reset."""
+    with receiver.open(socket.SOCK_STREAM) as listener, sender.open(socket.SOCK_STREAM) as client:
+        listener.listen()
+        client.settimeout(timeout_s)
+        client.connect(listener.getsockname())
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client.setblocking(False)
+
+        def is_reset() -> bool:
+            try:
+                for _ in range(BURST):
+                    client.send(b"?", socket.MSG_EOR | socket.MSG_NOSIGNAL)  # a packet each
+            except BlockingIOError:
+                return False
+            except ConnectionError:
+                return True
+            return False
+
+        yield is_reset

@@ -1,0 +1,124 @@
+"""What only the components know: who leads, and whether they serve. They are asked from their own machines, so that no partition is in the way."""
+
+import asyncio
+import concurrent.futures
+import dataclasses
+import http.client
+import json
+import ssl
+from typing import Any
+from urllib.parse import urlsplit
+
+from kubette.component_base import tls
+from kubette.component_base.run import StartupError
+from kubette.machines import spec
+from kubette.tools.chaos import names, targets
+from kubette.tools.chaos.targets import Process, Site
+from kubette.tools.snapshots import reading
+
+ANSWER_TIMEOUT_S = 3.0
+ELECTION_TIMEOUT_S = 45.0  # a lease of upstream's 15 s runs out, is taken, and is renewed
+_HEALTH = {
+    names.API_SERVER: f"https://127.0.0.1:{spec.API_PORT}/readyz",
+    "kube-controller-manager": "https://127.0.0.1:10257/healthz",
+    "kube-scheduler": "https://127.0.0.1:10259/healthz",
+    "kubelet": "https://127.0.0.1:10250/healthz",
+}
+
+
+def _ask(process: Process, url: str, context: ssl.SSLContext, body: str | None = None) -> tuple[int, bytes]:
+    """Status and content; 0 for no answer."""
+
+    def ask() -> tuple[int, bytes]:
+        parts = urlsplit(url)
+        connection = (
+            http.client.HTTPSConnection(parts.netloc, timeout=ANSWER_TIMEOUT_S, context=context)
+            if parts.scheme == "https"
+            else http.client.HTTPConnection(parts.netloc, timeout=ANSWER_TIMEOUT_S)
+        )
+        try:
+            connection.request("POST" if body else "GET", parts.path, body)
+            answer = connection.getresponse()
+            return answer.status, answer.read()
+        finally:
+            connection.close()
+
+    try:
+        return targets.in_network(targets.network_of(process.pid), ask)
+    except (OSError, http.client.HTTPException):
+        return 0, b""
+
+
+def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, Any]:
+    """By the member's own flags and certificate; empty for no answer."""
+    flags = reading.flags_of(member.command_line())
+    url = flags.get("listen-client-urls", "http://127.0.0.1:2379").split(",")[0]
+    pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
+    try:
+        status, content = _ask(member, url + path, tls.client_context("", pair[0], pair[1], verify=False), json.dumps(request))
+        return dict(json.loads(content)) if status == 200 else {}
+    except (StartupError, ValueError):
+        return {}
+
+
+def read_object(site: Site, path: str) -> dict[str, Any]:
+    """From the first API server that has it; empty when none does."""
+    from kubette.apimachinery.status import ApiError
+    from kubette.client import kubeconfig, rest, transport
+
+    async def get() -> dict[str, Any]:
+        config = kubeconfig.from_file(str(site.place.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig))
+        config = dataclasses.replace(config, server=f"https://127.0.0.1:{spec.API_PORT}", tls_server_name="kubernetes")
+        async with rest.Client(config, user_agent="kubette-chaos") as api, asyncio.timeout(ANSWER_TIMEOUT_S):
+            return dict(await api.request("GET", path))
+
+    for server in site.components(names.API_SERVER, [each.name for each in site.cluster.control_planes]):
+        try:
+            if not server.is_stopped:
+                return targets.in_network(targets.network_of(server.pid), lambda: asyncio.run(get()))
+        except (OSError, ApiError, transport.TransportError, kubeconfig.KubeconfigError):
+            continue
+    return {}
+
+
+def leader(site: Site, component: str) -> str:
+    """The machine of the one that leads now; an election that is under way is waited for. Raises ChaosError."""
+    if component not in (names.ETCD, *names.ELECTED):
+        raise names.ChaosError(f"{component} has no leader")
+    if not site.components(component):
+        raise names.ChaosError(f"{component} runs on no machine")
+    seen: set[str] = set()
+    found = targets.wait_for(lambda: _etcd_leader(site) if component == names.ETCD else _renewer(site, component, seen), ELECTION_TIMEOUT_S)
+    if not found:
+        raise names.ChaosError(f"{component} has had no leader for {ELECTION_TIMEOUT_S:.0f} s")
+    return found
+
+
+def _etcd_leader(site: Site) -> str:
+    members = site.components(names.ETCD, [each.name for each in site.cluster.etcd_members])
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        statuses = list(threads.map(lambda member: {} if member.state == "T" else _ask_etcd(member, "/v3/maintenance/status", {}), members))
+    # A leader that is cut off believes in itself a little longer, in a term that the others have left behind.
+    term = max((int(status.get("raftTerm", 0)) for status in statuses), default=0)
+    for member, status in zip(members, statuses, strict=True):
+        if status and int(status.get("raftTerm", 0)) == term and status.get("leader") == status["header"]["member_id"]:
+            return member.machine
+    return ""
+
+
+def _renewer(site: Site, component: str, seen: set[str]) -> str:
+    """A lease names its holder also after his death: only a renewal shows that he lives."""
+    lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}").get("spec", {})
+    if renewed := lease.get("renewTime"):
+        seen.add(renewed)
+    return names.maybe_machine(site.cluster, lease.get("holderIdentity", "").rpartition("_")[0]) if len(seen) > 1 else ""
+
+
+def serves(process: Process) -> bool:
+    """Whether a component does its work; true of any other process."""
+    if not process.is_component:
+        return True
+    if process.name == names.ETCD:
+        return bool(_ask_etcd(process, "/v3/kv/range", {"key": "AA=="}))  # a read that needs a majority
+    # 401 and 403: it answers, but not to strangers.
+    return process.name not in _HEALTH or 0 < _ask(process, _HEALTH[process.name], tls.client_context(verify=False))[0] < 500

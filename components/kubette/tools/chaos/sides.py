@@ -1,0 +1,71 @@
+"""Pure: the two sides of a partition or a link as addresses. A machine is its own address and the network of its pods."""
+
+import ipaddress
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from kubette.machines import spec
+from kubette.tools.chaos import names
+
+Range = tuple[int, int]  # both ends included
+Ranges = tuple[Range, ...]
+EVERYWHERE = ((0, 0xFFFFFFFF),)
+
+
+@dataclass(frozen=True, slots=True)
+class Direction:
+    """The packets from these addresses to those."""
+
+    sources: Ranges
+    destinations: Ranges
+
+
+def ranges(networks: Iterable[str]) -> Ranges:
+    """In order, neither touching nor overlapping."""
+    merged: list[Range] = []
+    for network in sorted(ipaddress.IPv4Network(each, strict=False) for each in networks):
+        low, high = int(network.network_address), int(network.broadcast_address)
+        if merged and low <= merged[-1][1] + 1:
+            before = merged.pop()
+            low, high = before[0], max(before[1], high)
+        merged.append((low, high))
+    return tuple(merged)
+
+
+def resolve(cluster: spec.Cluster, left: Sequence[str], right: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Full names; without a right side it is everybody else. Raises ChaosError, SpecError."""
+
+    def full(words: Sequence[str]) -> tuple[str, ...]:
+        return names.machines(cluster, [word for word in words if word != names.GATEWAY]) + ((names.GATEWAY,) if names.GATEWAY in words else ())
+
+    one = full(left)
+    other = full(right) or tuple(name for name in (*(each.name for each in cluster.machines), names.GATEWAY) if name not in one)
+    if both := [name for name in one if name in other]:
+        raise names.ChaosError(f"{both[0]} is on both sides")
+    if not other:
+        raise names.ChaosError("nobody is left for the other side")
+    return one, other
+
+
+def addresses(cluster: spec.Cluster, routes: Mapping[str, str], side: Sequence[str], other: Sequence[str]) -> Ranges:
+    """`routes` lead from pod networks to their machines' addresses."""
+    own = {cluster.machine(name).address for name in side if name != names.GATEWAY}
+    found = [*own, *(network for network, machine in routes.items() if machine in own)]
+    if names.GATEWAY in side:
+        found += [spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS]
+    elif names.GATEWAY not in other and all(each.name in side for each in cluster.control_planes):
+        found.append(spec.LOAD_BALANCER_ADDRESS)  # or the others would reach the control planes through it
+    return ranges(found)
+
+
+def directions(left: Ranges, right: Ranges, one_way: bool) -> tuple[Direction, ...]:
+    return (Direction(left, right),) if one_way else (Direction(left, right), Direction(right, left))
+
+
+def overlap(these: Iterable[Direction], those: Sequence[Direction]) -> bool:
+    """Whether some packet belongs to both."""
+
+    def meet(one: Ranges, other: Ranges) -> bool:
+        return any(low <= other_high and other_low <= high for low, high in one for other_low, other_high in other)
+
+    return any(meet(this.sources, that.sources) and meet(this.destinations, that.destinations) for this in these for that in those)

@@ -1,0 +1,199 @@
+"""What a fault can hit: the machines of a running cluster and their processes, seen from the host through /proc."""
+
+import concurrent.futures
+import contextlib
+import os
+import re
+import signal
+import time
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
+
+from kubette.machines import client, layout, namespaces, processes, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import names, sides
+
+T = TypeVar("T")
+POLL_S_MIN, POLL_S_MAX = 0.005, 0.2
+# The kubelet gives every container a file for its last words, under either runtime.
+_TERMINATION_LOG = re.compile(r"^\S+ \S+ \S+ \S*/pods/([\w-]+)/containers/([^/\s]+)/", re.MULTILINE)
+
+
+@dataclass(frozen=True, slots=True)
+class Pod:
+    namespace: str
+    name: str
+    uid: str
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """`pid` is the host's number, `inner_pid` the machine's; `started` tells it from a later process with the same number."""
+
+    machine: str
+    name: str
+    pid: int
+    started: int
+    inner_pid: int
+    parent: int = 0
+    pod: Pod | None = None
+    container: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.name} (pid {self.inner_pid}) on {self.machine}" if self.machine else f"the {self.name} (pid {self.pid})"
+
+    @property
+    def state(self) -> str:
+        """As `ps` shows it; empty when it has ended."""
+        fields = _stat(self.pid)
+        return fields[0] if fields and int(fields[19]) == self.started and fields[0] not in "ZX" else ""
+
+    @property
+    def is_stopped(self) -> bool:
+        return self.state in ("T", "t")
+
+    @property
+    def is_component(self) -> bool:
+        """One of the cluster's own; a user's pod may run an etcd too."""
+        return self.name in names.COMPONENTS and (self.pod is None or self.pod.namespace == "kube-system")
+
+    def maybe_signal(self, which: signal.Signals) -> bool:
+        try:
+            if self.state:
+                os.kill(self.pid, which)
+                return True
+        except ProcessLookupError:
+            pass
+        return False
+
+    def command_line(self) -> list[str]:
+        return _text(f"/proc/{self.pid}/cmdline").rstrip("\0").split("\0")
+
+
+def _text(path: str) -> str:
+    try:
+        return Path(path).read_text(errors="replace")
+    except OSError:  # the process has ended
+        return ""
+
+
+def _stat(pid: int) -> list[str]:
+    """The fields behind the name: the third of proc(5) is the first."""
+    return _text(f"/proc/{pid}/stat").rpartition(")")[2].split()
+
+
+def started_at(pid: int) -> int:
+    return int(fields[19]) if (fields := _stat(pid)) else 0
+
+
+def _numbers(pid: int) -> list[int]:
+    """Its pid in each namespace, ours first."""
+    found = re.search(r"^NSpid:(.*)", _text(f"/proc/{pid}/status"), re.MULTILINE)
+    return [int(word) for word in found[1].split()] if found else []
+
+
+def topmost(found: Iterable[Process]) -> list[Process]:
+    """Without those that are children of the others."""
+    among = list(found)
+    pids = {each.pid for each in among}
+    return [each for each in among if each.parent not in pids]
+
+
+def wait_for(condition: Callable[[], T], timeout_s: float) -> T:
+    """Its first true answer, or its last. Neither /proc nor a port that is not open yet tells of its changes."""
+    deadline, pause_s = SYSTEM_CLOCK.monotonic() + timeout_s, POLL_S_MIN
+    while not (answer := condition()) and SYSTEM_CLOCK.monotonic() < deadline:
+        time.sleep(pause_s)
+        pause_s = min(pause_s * 1.5, POLL_S_MAX)
+    return answer
+
+
+def network_of(pid: int) -> str:
+    return f"/proc/{pid}/ns/net"
+
+
+def in_network(path: str, work: Callable[[], T]) -> T:
+    """`work`, done by a thread in that network namespace; sockets that it opens stay there. For whoever is in the cluster's user namespace."""
+
+    def entered() -> T:
+        with open(path, "rb") as network:
+            namespaces.setns(network.fileno(), namespaces.CLONE_NEWNET)
+        return work()
+
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        return thread.submit(entered).result()
+
+
+class Site:
+    """A running cluster. Every answer is of the present moment."""
+
+    def __init__(self, place: layout.Layout) -> None:
+        self.place = place
+        self.paused: set[int] = set()  # by faults: a limit of CPU must not continue them
+        self.links: dict[int, tuple[sides.Direction, ...]] = {}  # that are bad: two wires would each pass a packet on
+
+    @property
+    def cluster(self) -> spec.Cluster:
+        return self.place.load()
+
+    def call(self, method: str, **params: Any) -> Any:
+        with client.Control(self.place) as control:
+            return control.call(method, **params)
+
+    def machines(self) -> dict[str, dict[str, Any]]:
+        """Their lines of `kubette status -o json`."""
+        return {each["name"]: each for each in self.call("Status")["machines"]}
+
+    def powered(self) -> dict[str, int]:
+        """PID 1 of each machine that runs or is paused."""
+        return {name: each["pid"] for name, each in self.machines().items() if each["state"] in ("running", "paused")}
+
+    def running(self) -> dict[str, int]:
+        return {name: each["pid"] for name, each in self.machines().items() if each["state"] == "running"}
+
+    def init_pid(self, machine: str) -> int:
+        """Raises ChaosError unless the machine runs."""
+        status = self.machines()[machine]
+        if status["state"] != "running":
+            raise names.ChaosError(f'machine "{machine}" is {status["state"]}')
+        return int(status["pid"])
+
+    def switch(self) -> str:
+        """Its network namespace, the only one that the supervisor holds open. Not the gateway's: a new gateway is in the host's network for a moment."""
+        for fd in Path(f"/proc/{self.call('Status')['pid']}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                if os.readlink(fd).startswith("net:["):
+                    return str(fd)
+        raise names.ChaosError("the cluster has no switch")
+
+    def gateway(self) -> list[Process]:
+        pid = self.call("Status")["gateway"]["pid"]
+        return [Process("", names.GATEWAY, pid, started_at(pid), pid)] if pid else []
+
+    def processes(self, machines: Iterable[str] | None = None) -> list[Process]:
+        """All processes of these machines, or of every running one."""
+        running = self.running()
+        return [found for name in (running if machines is None else machines) if name in running for found in _of_machine(name, running[name])]
+
+    def components(self, name: str, machines: Iterable[str] | None = None) -> list[Process]:
+        return topmost(each for each in self.processes(machines) if each.name == name and each.is_component)
+
+
+def _of_machine(machine: str, init_pid: int) -> list[Process]:
+    depth = len(_numbers(init_pid)) - 1
+    logs = [folder.name.split("_") for folder in Path(f"/proc/{init_pid}/root/var/log/pods").glob("*_*_*")]
+    pods = {words[-1]: Pod(*words) for words in logs if len(words) == 3}
+    found = []
+    for pid in processes.of_machine(init_pid):
+        fields, numbers = _stat(pid), _numbers(pid)
+        if not fields or fields[0] in "ZX" or not 0 <= depth < len(numbers):
+            continue
+        # The kernel keeps 15 characters of a name; a script's first word is its interpreter.
+        short, words = _text(f"/proc/{pid}/comm").strip(), re.split("[\0 ]", _text(f"/proc/{pid}/cmdline"))
+        name = next((word for word in map(os.path.basename, words[:3]) if word[:15] == short), short)
+        mounted = _TERMINATION_LOG.search(_text(f"/proc/{pid}/mountinfo"))
+        pod, container = (pods.get(mounted[1], Pod("", "", mounted[1])), mounted[2]) if mounted else (None, "")
+        found.append(Process(machine, name, pid, int(fields[19]), numbers[depth], int(fields[1]), pod, container))
+    return found

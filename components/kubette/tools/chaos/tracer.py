@@ -1,0 +1,230 @@
+"""A machine's bad disk: a process that traces all of the machine's, and fails or holds back the calls that would reach the disk, as `strace -e inject` does.
+
+So it needs no device, no mount and no privilege, hits files that are open already, and works on any program. When it ends, for whatever reason, the
+kernel lets all go on untraced. It ends when its standard input does. It prints two lines of JSON: what a probe met, and at the end whose calls were hit.
+"""
+
+import collections
+import contextlib
+import ctypes
+import fcntl
+import json
+import os
+import platform
+import re
+import select
+import signal
+import socket
+import stat
+import struct
+import sys
+from pathlib import Path
+
+from kubette.component_base import process_title
+from kubette.machines import enter, machine, processes
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import disk_calls, ptrace
+from kubette.tools.chaos.disk_calls import Does
+
+STOPS_AT_ONCE = 256  # then the door and the held calls have their turn
+MOUNTS_FRESH_S = 0.5
+IDLE_S = 1.0
+PATH_BYTES_MAX = 4096
+_AT_FDCWD = -100
+_FREE_BLOCKS = 24  # in struct statfs: f_bfree, f_bavail
+_WAKERS = {signal.SIGCHLD, signal.SIGIO}
+
+
+class Tracer:
+    def __init__(self, init_pid: int, mode: str, folder: str, delay_s: float) -> None:
+        self._init_pid, self._folder, self._delay_s, self._error = init_pid, folder, delay_s, disk_calls.ERRORS[mode]
+        self._calls, self._architecture = disk_calls.concerned(mode, platform.machine()), disk_calls.ARCHITECTURES[platform.machine()]
+        self._disk = next(mount for mount in _mounts_of(init_pid).values() if mount.point == "/")
+        self._mounts: dict[int, tuple[float, dict[int, disk_calls.Mount]]] = {}
+        self._held: collections.deque[tuple[float, int]] = collections.deque()
+        self._measuring: dict[int, int] = {}  # tasks inside statfs, with their buffers
+        self.hits: collections.Counter[str] = collections.Counter()
+
+    def seize_machine(self) -> None:
+        """Raises OSError."""
+        seized: set[int] = set()
+        while fresh := [task for pid in processes.of_machine(self._init_pid) for task in _tasks(pid) if task not in seized]:
+            for task in fresh:
+                _seize(task)
+            seized.update(fresh)
+
+    def serve(self, door: socket.socket) -> None:
+        """Until standard input ends, or the machine."""
+        while True:
+            for _ in range(STOPS_AT_ONCE):
+                task, status = os.waitpid(-1, os.WNOHANG | ptrace.WAIT_ALL)
+                if not task:
+                    break
+                if os.WIFSTOPPED(status):
+                    with contextlib.suppress(ProcessLookupError):  # it was killed meanwhile
+                        self._stopped(task, status)
+                elif task == self._init_pid:
+                    return
+                else:
+                    self._mounts.pop(task, None)
+                    self._measuring.pop(task, None)
+            now = SYSTEM_CLOCK.monotonic()
+            while self._held and self._held[0][0] <= now:
+                with contextlib.suppress(ProcessLookupError):
+                    ptrace.go_on(self._held.popleft()[1])
+            woken = signal.sigtimedwait(_WAKERS, 0 if task else self._held[0][0] - now if self._held else IDLE_S)
+            if woken is None or woken.si_signo == signal.SIGIO or signal.sigtimedwait({signal.SIGIO}, 0):
+                if select.select([0], [], [], 0)[0]:
+                    return
+                _admit(door)
+
+    def _stopped(self, task: int, status: int) -> None:
+        if not ptrace.is_at_call(status):
+            ptrace.pass_on(task, status)
+            return
+        entry = ptrace.entry(task)
+        if entry is None:
+            if buffer := self._measuring.pop(task, 0):
+                with contextlib.suppress(OSError), open(f"/proc/{task}/mem", "r+b", buffering=0) as memory:
+                    os.pwrite(memory.fileno(), bytes(16), buffer + _FREE_BLOCKS)
+        elif (call := self._calls.get(entry.number)) and entry.architecture == self._architecture and self._is_hit(task, call, entry.arguments):
+            if call.does is Does.MEASURE:
+                self._measuring[task] = entry.arguments[call.following]
+            else:
+                self.hits[_name(task)] += 1
+                if not self._error:
+                    self._held.append((SYSTEM_CLOCK.monotonic() + self._delay_s, task))
+                    return
+                ptrace.refuse(task, self._error)
+        ptrace.go_on(task)
+
+    def _is_hit(self, task: int, call: disk_calls.Call, arguments: list[int]) -> bool:
+        if disk_calls.only_reads(call, arguments[call.following]):
+            return False
+        try:
+            named = _named(task, call, arguments)
+            try:
+                fd, last = os.open(named, os.O_PATH | os.O_CLOEXEC), ""
+            except FileNotFoundError:
+                folder, last = os.path.split(named.rstrip("/"))
+                fd = os.open(folder, os.O_PATH | os.O_CLOEXEC)
+            try:
+                if stat.S_IFMT(os.fstat(fd).st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
+                    return False
+                path = os.path.join(os.readlink(f"/proc/self/fd/{fd}"), last)
+                mount = self._mount(task, int(re.findall(r"mnt_id:\s*(\d+)", Path(f"/proc/self/fdinfo/{fd}").read_text())[0]))
+            finally:
+                os.close(fd)
+        except (OSError, OverflowError):  # the kernel will refuse it by itself
+            return False
+        is_there = mount is not None and disk_calls.is_hit(disk_calls.on_machine(self._disk, mount, path), self._folder)
+        return is_there and disk_calls.reaches_disk(call, arguments[call.following], exists=not last)
+
+    def _mount(self, task: int, number: int) -> disk_calls.Mount | None:
+        read_at, mounts = self._mounts.get(task, (0.0, {}))
+        if number not in mounts or SYSTEM_CLOCK.monotonic() - read_at > MOUNTS_FRESH_S:
+            _, mounts = self._mounts[task] = SYSTEM_CLOCK.monotonic(), _mounts_of(task)
+        return mounts.get(number)
+
+
+def _mounts_of(task: int) -> dict[int, disk_calls.Mount]:
+    return disk_calls.parse_mounts(os.fsdecode(Path(f"/proc/{task}/mountinfo").read_bytes()))
+
+
+def _named(task: int, call: disk_calls.Call, arguments: list[int]) -> str:
+    """The file of a call, by a way through /proc."""
+    fd = _AT_FDCWD if call.fd is None else ctypes.c_int(arguments[call.fd]).value
+    start = f"/proc/{task}/cwd" if fd == _AT_FDCWD else f"/proc/{task}/fd/{fd}"
+    if call.path is None or not arguments[call.path]:
+        return start
+    with open(f"/proc/{task}/mem", "rb", buffering=0) as memory:
+        path = os.fsdecode(os.pread(memory.fileno(), PATH_BYTES_MAX, arguments[call.path]).partition(b"\0")[0])
+    return f"/proc/{task}/root{path}" if path.startswith("/") else f"{start}/{path}" if path else start
+
+
+def _status(task: int) -> dict[str, str]:
+    try:
+        lines = Path(f"/proc/{task}/status").read_text(errors="replace").splitlines()
+    except OSError:
+        return {}
+    return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+
+
+def _name(task: int) -> str:
+    return _status(int(_status(task).get("Tgid", task))).get("Name", "?")
+
+
+def _tasks(pid: int) -> list[int]:
+    try:
+        return [int(name) for name in os.listdir(f"/proc/{pid}/task")]
+    except OSError:
+        return []
+
+
+def _seize(task: int) -> None:
+    try:
+        ptrace.seize(task)
+    except OSError as error:
+        # One that has ended needs no tracer, and the child of a traced one has us already.
+        status = _status(task)
+        if status and status["State"][0] not in "ZX" and status["TracerPid"] != str(os.getpid()):
+            why = "it has a debugger" if status["TracerPid"] != "0" else "this host forbids ptrace (kernel.yama.ptrace_scope, or a seccomp profile)"
+            raise OSError(error.errno, f"cannot trace {status['Name']}: {why}") from None
+
+
+def _admit(door: socket.socket) -> None:
+    """Whoever enters the machine from outside descends from none of its processes."""
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            with door.accept()[0] as newcomer, contextlib.suppress(OSError):
+                _seize(struct.unpack("3i", newcomer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
+
+
+def _probe(folder: str) -> int:
+    """On the machine: write a file and sync it."""
+    path, error, doing, began = os.path.join(folder, ".kubette-chaos-probe"), 0, "opening", SYSTEM_CLOCK.monotonic()
+    try:
+        with open(path, "wb", buffering=0) as file:
+            doing = "writing"
+            file.write(b"?")
+            doing = "syncing"
+            os.fsync(file.fileno())
+    except OSError as refusal:
+        error = refusal.errno or 0
+    took_s = SYSTEM_CLOCK.monotonic() - began
+    with contextlib.suppress(OSError):
+        os.unlink(path)
+    print(json.dumps({"doing": doing, "error": error, "seconds": took_s}))
+    return 0
+
+
+def main(init_pid: int, mode: str, folder: str, delay_s: float) -> None:
+    process_title.set_command_line([f"kubette: disk {mode}"], os.environ, "kubette")
+    signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
+    tracer, door_path = Tracer(init_pid, mode, folder, delay_s), Path(f"/proc/{init_pid}/root{enter.TRACER_DOOR}")
+    door_path.unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
+        door.bind(str(door_path))
+        door.listen()
+        for fd in (0, door.fileno()):
+            fcntl.fcntl(fd, fcntl.F_SETOWN, os.getpid())
+            fcntl.fcntl(fd, fcntl.F_SETFL, os.O_ASYNC | os.O_NONBLOCK)
+        tracer.seize_machine()
+        if os.fork() == 0:
+            try:
+                machine.reset_after_fork(set())
+                enter.run(init_pid, lambda: _probe(folder), terminal=False)
+            finally:
+                os._exit(0)
+        with contextlib.suppress(ChildProcessError):
+            tracer.serve(door)
+    with contextlib.suppress(OSError):
+        door_path.unlink()
+    print(json.dumps({"hits": tracer.hits}))
+
+
+if __name__ == "__main__":
+    try:
+        main(int(sys.argv[1]), sys.argv[2], sys.argv[3], float(sys.argv[4]))
+    except OSError as failure:
+        print(json.dumps({"failure": failure.strerror}))

@@ -1,0 +1,123 @@
+"""A bad link in user space, since not every kernel has netem.
+
+A packet socket on the switch sees every frame before the packet filter does. The filter drops those of the link, and what becomes of each here
+(`frames.compute_fate`) goes back into the switch through a cable of the link's own, under a hardware address that the filter lets pass. Connections
+that exist are hit like new ones, of any protocol, and both ends see each other's true addresses.
+"""
+
+import collections
+import ctypes
+import heapq
+import itertools
+import random
+import select
+import socket
+import struct
+import threading
+from collections.abc import Sequence
+
+from kubette.machines import network, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import frames, sides
+from kubette.tools.chaos.request import Request
+
+MAC_PREFIX = bytes.fromhex("026b0f")  # of every wire; machines have 02:6b:00
+HELD_BYTES_MAX = 64 << 20  # further packets are lost, as at a router whose queue is full
+FRAME_BYTES_MAX = 1 << 17
+SOCKET_BYTES = 8 << 20  # asked for
+IDLE_S = 0.1
+GATEWAY_ADDRESSES = sides.ranges([spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS])
+_ETH_P_ALL, _ETH_P_IP, _SOL_PACKET, _PACKET_VNET_HDR, _SO_ATTACH_FILTER = 3, 0x0800, 263, 15, 26
+# Classic BPF: operation, lines to skip if true, if false, operand.
+_LOAD, _LOAD_HALF, _SHIFT_RIGHT, _IF_EQUAL, _IF_ABOVE, _IF_AT_LEAST, _RETURN = 0x20, 0x28, 0x74, 0x15, 0x25, 0x35, 0x06
+_PACKET_TYPE, _DEVICE, _SOURCE, _DESTINATION = 0xFFFFF004, 0xFFFFF008, 26, 30
+_IGNORE, _TAKE = (_RETURN, 0, 0, 0), (_RETURN, 0, 0, FRAME_BYTES_MAX)
+
+
+def _program(directions: Sequence[sides.Direction], bridge: int) -> list[tuple[int, int, int, int]]:
+    """Takes each of the link's frames once: as it comes in from a machine, or as the gateway sends it."""
+    (switch, _), (balancer, _) = GATEWAY_ADDRESSES
+    lines = [
+        *((_LOAD_HALF, 0, 0, 12), (_IF_EQUAL, 1, 0, _ETH_P_IP), _IGNORE),
+        *((_LOAD, 0, 0, 6), (_SHIFT_RIGHT, 0, 0, 8), (_IF_EQUAL, 0, 1, int.from_bytes(MAC_PREFIX)), _IGNORE),
+        *((_LOAD, 0, 0, _PACKET_TYPE), (_IF_EQUAL, 0, 6, socket.PACKET_OUTGOING), (_LOAD, 0, 0, _DEVICE), (_IF_EQUAL, 0, 3, bridge)),
+        *((_LOAD, 0, 0, _SOURCE), (_IF_EQUAL, 2, 0, switch), (_IF_EQUAL, 1, 0, balancer), _IGNORE),
+    ]
+    for direction in directions:
+        for source, destination in itertools.product(direction.sources, direction.destinations):
+            lines += [(_LOAD, 0, 0, _SOURCE), (_IF_AT_LEAST, 0, 5, source[0]), (_IF_ABOVE, 4, 0, source[1])]
+            lines += [(_LOAD, 0, 0, _DESTINATION), (_IF_AT_LEAST, 0, 2, destination[0]), (_IF_ABOVE, 1, 0, destination[1]), _TAKE]
+    return [*lines, _IGNORE]
+
+
+def _packet_socket() -> socket.socket:
+    made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+    made.setsockopt(_SOL_PACKET, _PACKET_VNET_HDR, 1)
+    for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
+        made.setsockopt(socket.SOL_SOCKET, option, SOCKET_BYTES)
+    made.setblocking(False)
+    return made
+
+
+def _tap(directions: Sequence[sides.Direction]) -> socket.socket:
+    tap, lines = _packet_socket(), _program(directions, socket.if_nametoindex(network.BRIDGE))
+    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in lines))
+    tap.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(lines), ctypes.addressof(program)))
+    # To all devices, so that a machine may reboot; Python binds to a named one only.
+    address = struct.pack("=H", socket.AF_PACKET) + _ETH_P_ALL.to_bytes(2) + bytes(16)
+    if ctypes.CDLL(None, use_errno=True).bind(tap.fileno(), address, len(address)):
+        raise OSError(ctypes.get_errno(), "cannot listen on the switch")
+    return tap
+
+
+def remove_cable(number: int) -> None:
+    """In the switch's network."""
+    with network.open_netlink() as netlink:
+        for index in netlink.link_lookup(ifname=f"wire{number}"):
+            netlink.link("del", index=index)
+
+
+class Wire:
+    """Made in the switch's network. `counts` has the packets, and how often each effect took place."""
+
+    def __init__(self, number: int, link: Request, directions: Sequence[sides.Direction], dice: random.Random) -> None:
+        self._link, self._dice = link, dice
+        self._mac_address = MAC_PREFIX + number.to_bytes(3)
+        self.counts: collections.Counter[str] = collections.Counter()
+        with network.open_netlink() as netlink:
+            netlink.link("add", ifname=f"wire{number}", kind="veth", peer=f"plug{number}")
+            netlink.link("set", index=socket.if_nametoindex(f"plug{number}"), master=socket.if_nametoindex(network.BRIDGE), state="up")
+            netlink.link("set", index=socket.if_nametoindex(f"wire{number}"), state="up")
+        self._cable = _packet_socket()
+        self._cable.bind((f"wire{number}", 0))
+        self._tap = _tap(directions)
+
+    def carry(self, over: threading.Event) -> None:
+        """Until the fault is over; what is held then is delivered at once."""
+        held: list[tuple[float, int, frames.Frame]] = []
+        order, held_bytes = itertools.count(), 0
+        with self._tap, self._cable:
+            while not over.is_set():
+                now = SYSTEM_CLOCK.monotonic()
+                while held and held[0][0] <= now:
+                    held_bytes -= self._send(heapq.heappop(held)[2])
+                if not select.select([self._tap], [], [], min(held[0][0] - now, IDLE_S) if held else IDLE_S)[0]:
+                    continue
+                try:
+                    frame = frames.Frame(self._tap.recv(FRAME_BYTES_MAX))
+                except OSError:  # a kind of offload that virtio's header cannot tell: the packet is lost
+                    continue
+                arrivals, effects = frames.compute_fate(frame, self._link, self._dice)
+                self.counts.update(["packets", *effects])
+                for delay_s, each in arrivals if held_bytes < HELD_BYTES_MAX else ():
+                    heapq.heappush(held, (SYSTEM_CLOCK.monotonic() + delay_s, next(order), each))
+                    held_bytes += len(each.data)
+            for _, _, frame in sorted(held):
+                self._send(frame)
+
+    def _send(self, frame: frames.Frame) -> int:
+        try:
+            self._cable.send(frame.sent_by(self._mac_address))
+        except OSError:
+            self.counts["loss"] += 1
+        return len(frame.data)

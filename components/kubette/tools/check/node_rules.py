@@ -1,0 +1,69 @@
+"""Where a machine leads Services' addresses now, read on the machine itself: from the kernel, whichever mode has written there, or from a kube-proxy that relays."""
+
+import http.client
+import json
+import shutil
+import socket
+import subprocess
+
+from kubette.stdx import nftables
+from kubette.tools.check import service_rules
+from kubette.tools.check.service_rules import Routes
+
+TABLE = "kube-proxy"
+METRICS_PORT = 10249
+TIMEOUT_S = 10.0
+_PROTOCOLS = {number[0]: name.lower() for name, number in nftables.PROTOCOLS.items()}
+
+
+def tell() -> int:
+    """Prints the routes of each mode that has any."""
+    print(json.dumps(read()))
+    return 0
+
+
+def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
+    """By mode. That of a kube-proxy which answers is there even without rules."""
+    modes = {mode: routes for mode, routes in (("iptables", _iptables()), ("nftables", _nftables())) if routes}
+    mode = _get(metrics_port, "/proxyMode")
+    if mode == "userspace" and (relays := _get(metrics_port, "/relays")):
+        modes[mode] = json.loads(relays)
+    elif mode in ("iptables", "nftables"):
+        modes.setdefault(mode, {})
+    return modes
+
+
+def _iptables() -> Routes:
+    if not shutil.which("iptables-save"):
+        return {}
+    saved = subprocess.run(["iptables-save", "-t", "nat"], capture_output=True, text=True, errors="replace", check=False)
+    return service_rules.of_iptables(saved.stdout)
+
+
+def _nftables() -> Routes:
+    try:
+        chains = nftables.read_chains(TABLE)
+        maps = {name: nftables.read_jumps(TABLE, name) for leads in chains.values() for name in leads.maps}
+    except OSError:  # a kernel without nf_tables
+        return {}
+    jumps = {name: leads.chains for name, leads in chains.items()}
+    destinations = {name: [f"{address}:{port}" for address, port in leads.destinations] for name, leads in chains.items()}
+    hooked = service_rules.reached("nat-prerouting", jumps, {})[0] & service_rules.reached("nat-output", jumps, {})[0]
+    routes: Routes = {}
+    for name in {name for chain in hooked & set(chains) for name in chains[chain].maps} & {"service-ips", "service-nodeports"}:
+        for key, chain in maps[name].items():
+            address = socket.inet_ntoa(key[:4]) if name == "service-ips" else ""
+            routes[f"{_PROTOCOLS.get(key[-8])} {address}:{int.from_bytes(key[-4:-2])}"] = service_rules.reached(chain, jumps, destinations)[1]
+    return routes
+
+
+def _get(port: int, path: str) -> str:
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
+    try:
+        connection.request("GET", path)
+        answer = connection.getresponse()
+        return answer.read().decode(errors="replace") if answer.status == 200 else ""
+    except (OSError, http.client.HTTPException):
+        return ""
+    finally:
+        connection.close()

@@ -1,0 +1,62 @@
+"""What runs on the machines, by the host's /proc: no kubelet or runtime is asked, for a process that they have lost is what is looked for.
+
+Every container has its termination log mounted from a folder that names its pod and itself, whatever the runtime.
+"""
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from kubette.machines import layout
+from kubette.tools.check.running import Running
+
+COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "containerd")
+_CONTAINER = re.compile(r"/pods/([0-9a-f-]+)/containers/([^/ ]+)/")
+
+
+def running(place: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
+    """On the machines with these PID 1s. All that is answered was alive at one moment: a process and its successor are not both in it."""
+    children: dict[int, list[tuple[int, int]]] = {}
+    for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
+        if (state := _state(pid)) is not None:
+            children.setdefault(state[0], []).append((pid, state[1]))
+    found = [each for machine, init in inits.items() for each in _of_machine(machine, init, children, _pod_names(place.machine_root(machine)))]
+    return [each for each in found if (state := _state(each.pid)) is not None and state[1] == each.started]
+
+
+def _of_machine(machine: str, init: int, children: Mapping[int, list[tuple[int, int]]], pods: Mapping[str, str]) -> Iterator[Running]:
+    trees: set[str] = set()
+    waiting = list(children.get(init, ()))
+    # Oldest first: what `kubectl exec` has started in a container is not a second one.
+    while waiting:
+        pid, started = oldest = min(waiting, key=lambda each: each[::-1])
+        waiting.remove(oldest)
+        mounts, words = _read(pid, "mountinfo"), _read(pid, "cmdline").rstrip("\0").split("\0")
+        if container := _CONTAINER.search(mounts):
+            if (tree := mounts.partition(" ")[0]) not in trees:  # the number of a mount is of one namespace only
+                trees.add(tree)
+                yield Running(machine, pid, started, container[2], pods.get(container[1], container[1]), container[1])
+        elif os.path.basename(words[0]) in COMPONENTS:
+            yield Running(machine, pid, started, " ".join(words))
+        else:
+            waiting += children.get(pid, ())
+
+
+def _pod_names(root: Path) -> dict[str, str]:
+    folders = (folder.name.split("_") for folder in root.glob("var/log/pods/*_*_*"))
+    return {words[2]: f"{words[0]}/{words[1]}" for words in folders}
+
+
+def _state(pid: int) -> tuple[int, int] | None:
+    """The parent and the time of the start of one that lives."""
+    fields = _read(pid, "stat").rpartition(")")[2].split()
+    return (int(fields[1]), int(fields[19])) if fields and fields[0] not in "ZX" else None
+
+
+def _read(pid: int, name: str) -> str:
+    try:
+        with open(f"/proc/{pid}/{name}", errors="replace") as file:
+            return file.read()
+    except OSError:
+        return ""

@@ -1,0 +1,72 @@
+"""Pure: of a register's history that no order explains, a part from which nothing more can be left out.
+
+Leaving out at will proves nothing: without its write every read is wrong. So only what cannot make a good history bad is left out: what was called after the
+answer that is refused, reads, and writes that no remaining operation may have seen. If the rest has no order, the whole has none.
+"""
+
+from collections.abc import Sequence
+
+from kubette.tools.check.linearizability import Operation, UndecidedError, refusal
+
+
+def of(operations: Sequence[Operation], refused: Operation) -> list[Operation]:
+    """`refused` is what `linearizability.refusal` has named."""
+    assert refused.ret is not None
+    known = sorted((each for each in operations if each.call <= refused.ret), key=lambda each: each.call)
+    sources = [may_have_seen(each, known) for each in known]
+    kept = list(range(len(known)))
+    size = max(len(kept) // 2, 1)
+    while True:
+        before = kept
+        # From the end, since what comes later holds what it has seen.
+        for end in range(len(before), 0, -size):
+            rest = without(kept, set(before[max(end - size, 0) : end]), sources)
+            if len(rest) < len(kept) and _has_no_order([known[place] for place in rest]):
+                kept = rest
+        if size == 1 and kept is before:
+            return [known[place] for place in kept]
+        size = max(size // 2, 1)
+
+
+def without(kept: Sequence[int], unwanted: set[int], sources: Sequence[set[int]]) -> list[int]:
+    """Less those of the unwanted that nothing of the rest depends on."""
+    needed = {place for place in kept if place not in unwanted}
+    fresh = needed
+    while fresh := {source for place in fresh for source in sources[place]} - needed:
+        needed |= fresh
+    return [place for place in kept if place in needed]
+
+
+def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
+    """The places of the writes that its answer, or its effect, may rest on."""
+    writes = {place: each for place, each in enumerate(known) if _may_change(each) and each is not operation}
+    if operation.kind == "put" or (operation.kind == "delete" and operation.ret is None):
+        return set()
+    is_exact = {"get": True, "cas": operation.result is not False, "delete": operation.result == 0}[operation.kind]
+    seen = operation.result if operation.kind == "get" else operation.argument[0] if operation.kind == "cas" else None
+    if is_exact and seen is not None:
+        return {place for place, each in writes.items() if _leaves(each) == seen}
+    # It only tells that there was nothing, or something else: any write that can have been the last before it will do.
+    overwritten = max((each.call for each in writes.values() if each.ret is not None and each.ret < operation.call), default=float("-inf"))
+    return {
+        place
+        for place, each in writes.items()
+        if (each.ret is None or each.ret >= overwritten)
+        and (operation.ret is None or each.call <= operation.ret)
+        and (not is_exact or _leaves(each) is None)
+    }
+
+
+def _may_change(operation: Operation) -> bool:
+    return operation.kind != "get" and (operation.ret is None or operation.kind == "put" or operation.result not in (0, False))
+
+
+def _leaves(write: Operation) -> object:
+    return write.argument[1] if write.kind == "cas" else write.argument
+
+
+def _has_no_order(operations: Sequence[Operation]) -> bool:
+    try:
+        return refusal(operations) is not None
+    except UndecidedError:
+        return False

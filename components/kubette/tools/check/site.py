@@ -1,0 +1,168 @@
+"""A running cluster as its checker reaches it: each member of etcd and each API server by its own address, from the switch.
+
+The switch is where the load balancer stands: no machine's death or partition takes the observer along.
+"""
+
+import asyncio
+import contextlib
+import os
+import re
+import signal
+import socket
+import traceback
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass, replace
+
+from kubette.client import kubeconfig
+from kubette.cluster.access import admin_kubeconfig
+from kubette.cluster.errors import CommandError
+from kubette.component_base.run import StartupError
+from kubette.machines import client, layout, namespaces, spec
+from kubette.tools.check.etcd_server import Access
+from kubette.tools.doctor import machine_files, manifests
+
+ETCD_PORT = 2379
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """`members` and `servers` are by machine; `balanced` is the API where the nodes reach it."""
+
+    place: layout.Layout
+    members: dict[str, Access]
+    servers: dict[str, kubeconfig.ClientConfig]
+    balanced: kubeconfig.ClientConfig
+    etcd_prefix: str
+
+    @property
+    def etcd(self) -> Access:
+        """With all endpoints."""
+        return next(iter(self.members.values()))._replace(urls=tuple(url for each in self.members.values() for url in each.urls))
+
+    def machines(self) -> dict[str, tuple[str, int]]:
+        """State and PID 1 of those that have power. Raises ControlError."""
+        with client.Control(self.place) as control:
+            return {each["name"]: (each["state"], each["pid"]) for each in control.status()["machines"] if each["pid"]}
+
+
+def of(place: layout.Layout) -> Site:
+    """etcd is asked with an API server's own certificate."""
+    cluster = place.load()
+    try:
+        admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(place, cluster)))
+    except kubeconfig.KubeconfigError as error:
+        raise CommandError(str(error)) from None
+    commands = {each: manifests.commands(machine_files.read(place.machine_root(each.name)), {}) for each in cluster.servers}
+    flags = {
+        machine: dict(re.findall(r"--([\w-]+)[= ](\S+)", " ".join(found["kube-apiserver"])))
+        for machine, found in commands.items()
+        # By hand, a control plane may not have joined yet.
+        if "kube-apiserver" in found
+    }
+    if not flags:
+        raise CommandError(f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it')
+    first, told = next(iter(flags.items()))
+    files = [str(place.machine_root(first.name)) + told[name] if name in told else "" for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
+    scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
+    servers = list(flags) if cluster.by_hand else cluster.servers
+    members = cluster.etcd_members if cluster.external_etcd else servers
+    return Site(
+        place,
+        {each.name: Access((f"{scheme}://{each.address}:{ETCD_PORT}",), *files) for each in members},
+        {each.name: replace(admin, server=f"https://{each.address}:{spec.API_PORT}") for each in servers},
+        replace(admin, server=f"https://{cluster.endpoint}"),
+        told.get("etcd-prefix", "/registry"),
+    )
+
+
+class Errand:
+    """What a child process does at the switch."""
+
+    def __init__(self, line: socket.socket) -> None:
+        self._line = line
+        self._said = b""
+
+    def wait_begun(self) -> None:
+        """Until the work says that it has begun, or ends."""
+        self._said += self._line.recv(1)
+
+    def stop(self) -> None:
+        with contextlib.suppress(OSError):
+            self._line.shutdown(socket.SHUT_WR)
+
+    def wait(self) -> str:
+        """Until it ends; why it failed, if it did."""
+        while more := self._line.recv(1 << 16):
+            self._said += more
+        return self._said.decode(errors="replace").lstrip("\0")
+
+
+Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]  # gets the event that asks it to end, and what it calls when it has begun
+
+
+@contextlib.contextmanager
+def at_switch(place: layout.Layout, work: Work) -> Iterator[Errand]:
+    """`work` runs until it ends or the block is left, and is asked to end also when this process dies. Raises CommandError with its failure."""
+    with client.Control(place) as control:
+        gateway = (control.status().get("gateway") or {}).get("pid")
+    if not gateway:
+        raise CommandError(f'the gateway of cluster "{place.root.name}" is not running')
+    ours, theirs = socket.socketpair()
+    child = os.fork()
+    if child == 0:
+        ours.close()
+        os._exit(_child(gateway, work, theirs))
+    theirs.close()
+    errand = Errand(ours)
+    try:
+        yield errand
+    finally:
+        errand.stop()
+        with ours:
+            failure = errand.wait()
+        code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    if code:
+        raise CommandError(failure or f"the recording was ended by signal {-code}")
+
+
+def _child(gateway: int, work: Work, line: socket.socket) -> int:
+    async def main() -> None:
+        stop, loop = asyncio.Event(), asyncio.get_running_loop()
+
+        def hear() -> None:
+            loop.remove_reader(line)
+            stop.set()
+
+        loop.add_reader(line, hear)
+        await work(stop, lambda: _say(line, "\0"))
+
+    try:
+        os.setsid()  # a Ctrl-C is for the parent to act on
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        _join(gateway)
+        asyncio.run(main())
+    except (CommandError, StartupError, client.ControlError, OSError) as error:
+        _say(line, str(error))
+        return 1
+    except BaseException:
+        _say(line, traceback.format_exc())
+        return 1
+    return 0
+
+
+def _say(line: socket.socket, text: str) -> None:
+    with contextlib.suppress(OSError):
+        line.sendall(text.encode())
+
+
+def _join(gateway: int) -> None:
+    """Its network only: files and processes stay the host's."""
+    try:
+        for kind, flag in (("user", namespaces.CLONE_NEWUSER), ("net", namespaces.CLONE_NEWNET)):
+            with open(f"/proc/{gateway}/ns/{kind}") as namespace:
+                if os.fstat(namespace.fileno()).st_ino != os.stat(f"/proc/self/ns/{kind}").st_ino:
+                    namespaces.setns(namespace.fileno(), flag)
+                elif kind == "net":
+                    raise CommandError("the cluster's gateway is just starting; try again")
+    except OSError as error:
+        raise CommandError(f"cannot enter the cluster's network: {error.strerror or error}") from error

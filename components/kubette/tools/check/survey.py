@@ -1,0 +1,125 @@
+"""Looks at a cluster, one for each promise about its state.
+
+Copies and twins are wrong at once. Orphans and rules are put right by controllers in their time: they count only when every look for `settle_s` has seen them.
+"""
+
+import asyncio
+import contextlib
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+
+from kubette.client import discovery, resources, rest
+from kubette.cluster.access import on_machines
+from kubette.tools.check import copies, node_rules, processes, running, service_rules
+from kubette.tools.check.api_server import AGENT
+from kubette.tools.check.history import Look
+from kubette.tools.check.sight import Sight, count
+from kubette.tools.check.site import Site
+
+LOOK_TIMEOUT_S = 15.0
+AGAIN_S = 1.0
+MACHINES_AT_ONCE = 16
+
+Eye = Callable[[], Awaitable[Sight]]
+
+
+async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], float]) -> Sight:
+    """Looks again while something cannot be seen, and, if what is wrong `may_pass`, while anything that was wrong at first still is."""
+    give_up = now() + settle_s
+    lasting: set[str] | None = None
+    while True:
+        sight = await eye()
+        if may_pass and (sight.seen or not sight.unseen):
+            if lasting is None:
+                lasting, give_up = set(sight.wrong), now() + settle_s if sight.wrong else give_up
+            lasting &= set(sight.wrong)
+            sight.wrong = {what: lines for what, lines in sight.wrong.items() if what in lasting}
+        if now() >= give_up or (sight.wrong and not may_pass) or not (sight.wrong or sight.unseen):
+            return sight
+        await asyncio.sleep(AGAIN_S)
+
+
+def noted(promise: str, time: float, sight: Sight) -> Look:
+    return Look(promise, time, sight.seen, [[what, *lines] for what, lines in sight.wrong.items()], list(dict.fromkeys(sight.unseen)))
+
+
+class Survey:
+    """Every look makes its own connections: none that a fault has left hanging is waited for."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+
+    async def hashes(self) -> Sight:
+        async with contextlib.AsyncExitStack() as stack:
+            members = {name: await stack.enter_async_context(access.client(LOOK_TIMEOUT_S)) for name, access in self._site.members.items()}
+            return await copies.hashes(members)
+
+    async def caches(self) -> Sight:
+        async with contextlib.AsyncExitStack() as stack:
+            etcd = await stack.enter_async_context(self._site.etcd.client())
+            servers = {name: rest.Client(config, AGENT, timeout_s=LOOK_TIMEOUT_S) for name, config in self._site.servers.items()}
+            for server in servers.values():
+                await stack.enter_async_context(server)
+            return await copies.caches(servers, etcd, self._site.etcd_prefix)
+
+    async def twins(self) -> Sight:
+        return running.twins(self._running())
+
+    async def orphans(self) -> Sight:
+        # Processes first: the pod of one that runs now is in any later list, unless it is gone.
+        found = self._running()
+        objects = {}
+        try:
+            async with self._api() as api:
+                for each in (await discovery.discover(api)).resources:
+                    # Like the collector's own: what cannot be watched is made up when it is asked for.
+                    if {"list", "watch"} <= each.verbs and each.resource.kind != "Event":
+                        listed, _ = await api.list_all(each.resource, metadata_only=each.resource != resources.PODS)
+                        objects[each.resource.group, each.resource.kind] = listed
+        except rest.FAILURES as error:
+            return Sight(unseen=[f"the API: {error}"])
+        return running.orphans(objects, found)
+
+    async def rules(self) -> Sight:
+        try:
+            async with self._api() as api:
+                services, slices = [(await api.list_all(each))[0] for each in (resources.SERVICES, resources.ENDPOINTSLICES)]
+                nodes = {each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]}
+        except rest.FAILURES as error:
+            return Sight(unseen=[f"the API: {error}"])
+        sight, machines = Sight(), {name: each for name, each in self._site.machines().items() if name in nodes}
+        sight.unseen += [f"{name} is {state}" for name, (state, _) in machines.items() if state != "running"]
+        modes: dict[str, list[str]] = {}
+        async for name, done in _on_all({name: pid for name, (state, pid) in machines.items() if state == "running"}):
+            told = {} if done.code else json.loads(done.output.splitlines()[-1])
+            if not told:
+                why = (done.output.strip().splitlines() or ["no answer"])[-1] if done.code else "it has no rules, and no kube-proxy answers"
+                sight.unseen.append(f"{name}: {why}")
+            for mode, routes in told.items():
+                modes.setdefault(mode, []).append(name)
+                sight.wrong |= {f"{what} ({mode})": lines for what, lines in service_rules.misfits(name, routes, services, slices).items()}
+        if modes:
+            sight.seen = f"{count(len(services), 'Service')}; " + ", ".join(f"{mode} on {count(len(names), 'node')}" for mode, names in modes.items())
+        return sight
+
+    def _api(self) -> rest.Client:
+        return rest.Client(self._site.balanced, AGENT, timeout_s=LOOK_TIMEOUT_S)
+
+    def _running(self) -> list[running.Running]:
+        return processes.running(self._site.place, {name: pid for name, (_, pid) in self._site.machines().items()})
+
+
+async def _on_all(inits: Mapping[str, int]) -> AsyncIterator[tuple[str, on_machines.Done]]:
+    names, loop = list(inits), asyncio.get_running_loop()
+    for first in range(0, len(names), MACHINES_AT_ONCE):
+        started = {name: on_machines.start(inits[name], node_rules.tell) for name in names[first : first + MACHINES_AT_ONCE]}
+        give_up = loop.time() + LOOK_TIMEOUT_S
+        for name, one in started.items():
+            # Not in a thread: who forks has none.
+            has_ended = asyncio.Event()
+            loop.add_reader(one.pidfd, has_ended.set)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(give_up):
+                    await has_ended.wait()
+            loop.remove_reader(one.pidfd)
+            yield name, on_machines.finish(one, 0)

@@ -1,0 +1,213 @@
+"""Clients and watches of one store, spread over its servers, which write down all that they ask and see.
+
+Clients read, write, compare and swap, delete and list a few registers; every value is written once. After some calls they go on to new registers and delete the old,
+so that what is unknown about one does not burden the search for an order for ever, and the store does not grow.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import random
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+
+from kubette.stdx.tasks import Scope
+from kubette.tools.check.history import ETCD, WRITES, Call, Line, Look, Opened, Overdue, Shown, register_of
+from kubette.tools.check.servers import Answer, Expired, NoAnswer, Server, Version
+
+CLIENTS_MIN = 3
+REGISTERS, CALLS_PER_REGISTER = 3, 40
+MIX = {"get": 6, "put": 4, "cas": 4, "delete": 1, "list": 1, "peek": 1}
+RETRY_S = 0.2
+HOP_S = (0.2, 2.0)  # how long the watch that wanders stays at a server
+AWAY_S, STAY_S = 3.0, 90.0  # how long the others stay at a strange server, and at their own: longer than the API's minute between bookmarks
+
+
+@dataclass(slots=True)
+class _Watch:
+    """`start` is the revision that it waits for."""
+
+    home: int | None
+    start: int
+    server: Server | None = None
+    name: str = ""
+    opened: float = 0.0
+    stay: asyncio.Timeout | None = None
+
+
+class Workload:
+    """`pause_s` is the mean time between two calls of one client."""
+
+    def __init__(
+        self, store: str, servers: Sequence[Server], write: Callable[[Line], None], now: Callable[[], float], pause_s: float, rng: random.Random
+    ) -> None:
+        self._store, self._servers, self._write, self._now, self._pause_s = store, servers, write, now, pause_s
+        self._rng = rng
+        self._turns, self._values, self._watch_names = itertools.count(), itertools.count(1), itertools.count(1)
+        self._seen: dict[str, Version] = {}
+        self._old: list[str] = []
+        self._generation = 0
+        self._newest = 0  # revision
+        self._failures: dict[str, float] = {}  # by server: when a call last had no answer
+        self._news = asyncio.Event()
+        self.has_begun = asyncio.Event()
+
+    async def run(self, stop: asyncio.Event, settle_s: float) -> None:
+        """Until `stop`; then a last write, which every watch must show, and a last list. `settle_s` is the patience with a store that does not answer."""
+        try:
+            await self._insist(self._begin, settle_s)
+            async with Scope() as scope:
+                watches = [_Watch(home, self._newest + 1) for home in (*range(len(self._servers)), None)]
+                for watch in watches:
+                    scope.start(self._follow(watch))
+                self.has_begun.set()
+                await asyncio.gather(*(self._work(number, stop) for number in range(max(CLIENTS_MIN, len(self._servers)))))
+                await self._conclude(watches, settle_s)
+            await self._insist(lambda server: server.clean(), settle_s)
+        except NoAnswer as error:
+            self._write(Look(self._store, self._now(), unseen=[f"no server answers: {error}"]))
+        finally:
+            self.has_begun.set()
+
+    async def _begin(self, server: Server) -> None:
+        await server.prepare()
+        self._newest = (await server.list(may_be_old=False)).revision
+
+    async def _insist(self, attempt: Callable[[Server], Awaitable[object]], patience_s: float) -> None:
+        """At one server after the other. Raises NoAnswer."""
+        give_up = self._now() + patience_s
+        servers = sorted(self._servers, key=lambda server: self._failures.get(server.name, 0.0))
+        for tries, server in enumerate(itertools.cycle(servers), 1):
+            try:
+                await attempt(server)
+                return
+            except NoAnswer:
+                if self._now() >= give_up and tries >= len(servers):
+                    raise
+            await asyncio.sleep(RETRY_S)
+
+    # Calls
+
+    async def _work(self, number: int, stop: asyncio.Event) -> None:
+        server = self._servers[number % len(self._servers)]
+        while not stop.is_set():
+            try:
+                await self._call(server, f"{number + 1}@{server.name}", *self._next())
+            except NoAnswer:
+                await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(self._rng.uniform(0, 2 * self._pause_s))
+
+    def _next(self) -> tuple[str, str]:
+        if self._old:
+            return "delete", self._old.pop()
+        self._generation = next(self._turns) // (REGISTERS * CALLS_PER_REGISTER)
+        (kind,) = self._rng.choices(tuple(MIX), tuple(MIX.values()))
+        place = self._rng.randrange(REGISTERS)
+        return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{place}" + "/" * (self._store == ETCD and place == 0)
+
+    async def _call(self, server: Server, client: str, kind: str, key: str) -> Answer:
+        expected, value = self._seen.get(key, Version()), f"v{next(self._values)}"
+        asked = Call(self._store, client, kind, self._now(), key=key, argument={"put": value, "cas": (expected.value, value)}.get(kind))
+        try:
+            answer = await _ask(server, kind, key, expected, value)
+        except NoAnswer as error:
+            self._failures[server.name] = self._now()
+            if kind in WRITES and not error.definite:
+                self._write(asked)
+            raise
+        self._write(asked._replace(ret=self._now(), result=answer.result, revision=answer.revision))
+        self._newest = max(self._newest, answer.revision)
+        if answer.version == Version():
+            self._seen.pop(key, None)
+        elif answer.version is not None:
+            self._seen[key] = answer.version
+        if kind == "list":
+            current = f"r{self._generation}-", f"r{self._generation - 1}-"
+            self._old = sorted({register_of(each) for each in answer.result if not each.startswith(current)})
+        return answer
+
+    # Watches
+
+    async def _follow(self, watch: _Watch) -> None:
+        """When a connection ends it goes on at the next server, where it was. If none has that revision any more, a new watch begins at the present."""
+        count = len(self._servers)
+        place, is_refused, fruitless = watch.home or 0, False, 0
+        watch.name = str(next(self._watch_names))
+        while True:
+            start = watch.start
+            stay_s = self._rng.uniform(*HOP_S) if watch.home is None else STAY_S if place == watch.home else AWAY_S
+            try:
+                async with asyncio.timeout(stay_s) as watch.stay:
+                    await self._connection(watch, self._servers[place])
+            except TimeoutError:
+                place = self._rng.randrange(count) if watch.home is None else watch.home
+                continue
+            except Expired:
+                is_refused = True
+            except NoAnswer:
+                pass  # the clients have met it too
+            finally:
+                watch.server = watch.stay = None
+                is_refused, fruitless = (is_refused, fruitless + 1) if watch.start == start else (False, 0)
+            if is_refused and fruitless > count and self._newest >= watch.start:
+                watch.name, watch.start, is_refused = str(next(self._watch_names)), self._newest + 1, False
+                self._news.set()
+            place = (place + 1) % count
+            await asyncio.sleep(RETRY_S)
+
+    async def _connection(self, watch: _Watch, server: Server) -> None:
+        async with contextlib.aclosing(server.watch(watch.start)) as messages:
+            async for changes in messages:
+                if changes is None:
+                    watch.server, watch.opened = server, self._now()
+                    self._write(Opened(self._store, watch.name, watch.opened, server.name, watch.start))
+                    continue
+                self._write(Shown(self._store, watch.name, self._now(), *changes))
+                watch.start = max(watch.start, 1 + (changes.events[-1][0] if changes.events else changes.revision))
+                self._news.set()
+
+    async def _conclude(self, watches: Sequence[_Watch], settle_s: float) -> None:
+        await self._insist(lambda server: self._call(server, f"last@{server.name}", "put", "last"), settle_s)
+        last = self._seen["last"].revision
+        answers = await asyncio.gather(*map(self._lists, self._servers))
+        if not any(answers):
+            await self._insist(lambda server: self._call(server, f"last@{server.name}", "list", ""), settle_s)
+        for watch in watches:
+            # A connection to a machine that has lost its power looks like one to a server that is silent.
+            if watch.server and watch.stay and not watch.stay.expired() and self._has_failed(watch.server, since=watch.opened):
+                watch.stay.reschedule(0)
+        waiting = [watch for watch in watches if watch.home is not None and answers[watch.home]]
+        began = self._now()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(settle_s):
+                while any(watch.start <= last for watch in waiting):
+                    self._news.clear()
+                    await self._news.wait()
+        for watch in waiting:
+            server = watch.server
+            if server and watch.start <= last and watch.opened < began + settle_s / 2 and await self._lists(server):
+                if watch.start <= last and not self._has_failed(server, since=watch.opened):
+                    self._write(Overdue(self._store, watch.name, self._now(), last))
+
+    async def _lists(self, server: Server) -> bool:
+        try:
+            await self._call(server, f"last@{server.name}", "list", "")
+        except NoAnswer:
+            return False
+        return True
+
+    def _has_failed(self, server: Server, since: float) -> bool:
+        return self._failures.get(server.name, -1.0) >= since
+
+
+def _ask(server: Server, kind: str, key: str, expected: Version, value: str) -> Awaitable[Answer]:
+    match kind:
+        case "get":
+            return server.get(key)
+        case "put":
+            return server.put(key, value)
+        case "cas":
+            return server.cas(key, expected, value)
+        case "delete":
+            return server.delete(key)
+    return server.list(may_be_old=kind == "peek")

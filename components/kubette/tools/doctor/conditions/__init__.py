@@ -1,0 +1,16 @@
+"""Pure: the doctor's table. Its order goes from causes to effects: what a stopped machine brings about stands below it."""
+
+from kubette.tools.doctor.conditions import certificates, control_plane, etcd, machines, nodes, pods, static_pods, surroundings, workloads
+from kubette.tools.doctor.finding import Condition
+
+TABLE: tuple[Condition, ...] = (
+    *machines.CONDITIONS,
+    *static_pods.CONDITIONS,
+    *certificates.CONDITIONS,
+    *etcd.CONDITIONS,
+    *control_plane.CONDITIONS,
+    *nodes.CONDITIONS,
+    *workloads.CONDITIONS,
+    *surroundings.CONDITIONS,
+    *pods.CONDITIONS,
+)

@@ -1,0 +1,28 @@
+"""Pure: what the host does not give to the cluster: node ports that somebody else has, a kernel that enforces no network policies."""
+
+from collections.abc import Iterator
+
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import WARNING, Condition, Seen
+
+
+def port_taken(facts: Facts) -> Iterator[Seen]:
+    for port in facts.surroundings.get("failedNodePorts") or ():
+        where, remedy = (
+            f"node port {port['port']}/{port['protocol']}",
+            "end the other one: the port is opened as soon as it is free; or take another nodePort",
+        )
+        yield Seen(where, "it does not answer on the host", port["error"], remedy)
+
+
+def policies_without_effect(facts: Facts) -> Iterator[Seen]:
+    refusal = facts.surroundings.get("policyRefusal")
+    if refusal and facts.listed("networkpolicies"):
+        remedy = "modprobe nf_tables on the host, as root; then kubectl rollout restart -n kube-system ds/kube-proxy"
+        yield Seen("networkpolicies", "they are stored, and every pod can reach every other", refusal, remedy)
+
+
+CONDITIONS = (
+    Condition("node-port-taken", WARNING, "a node port is in use on the host", port_taken),
+    Condition("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies", policies_without_effect),
+)

@@ -1,0 +1,134 @@
+"""Collects the facts: from the machines' files as the host sees them, from one script on each machine that has power, from the API server if it answers.
+
+Everything that cannot be had is left out; nothing here judges.
+"""
+
+import asyncio
+import os
+import stat
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from kubette.client import kubeconfig, resources, rest
+from kubette.client.resources import Resource
+from kubette.cluster.access import admin_kubeconfig
+from kubette.cluster.errors import CommandError
+from kubette.machines import client, clocks, layout, spec
+from kubette.tools.doctor import machine_files, machine_report, manifests, pki
+from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine, Object
+
+SCRIPT_TIMEOUT_S = 30.0
+API_TIMEOUT_S = 5.0
+LISTED: tuple[Resource, ...] = (
+    resources.NODES,
+    resources.PODS,
+    resources.SERVICES,
+    resources.ENDPOINTSLICES,
+    resources.DEPLOYMENTS,
+    resources.REPLICASETS,
+    resources.DAEMONSETS,
+    resources.EVENTS,
+    resources.LEASES,
+    resources.NAMESPACES,
+    resources.SERVICEACCOUNTS,
+    resources.CONFIGMAPS,
+    resources.SECRETS,
+    resources.PERSISTENTVOLUMECLAIMS,
+    resources.RESOURCEQUOTAS,
+    resources.PODDISRUPTIONBUDGETS,
+    resources.CERTIFICATESIGNINGREQUESTS,
+    Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
+    Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False),
+    Resource("admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", namespaced=False),
+    Resource("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", namespaced=False),
+)
+
+
+def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
+    """Everything about a cluster, in a second or two."""
+    states: dict[str, dict[str, Any]] = {}
+    surroundings: dict[str, Any] = {}
+    if place.is_running():
+        with client.Control(place) as control:
+            status = control.status()
+        states, surroundings = {each["name"]: each for each in status["machines"]}, status.get("gateway") or {}
+    wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
+    reports = machine_report.of_all(
+        {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted},
+        wanted,
+        SCRIPT_TIMEOUT_S,
+    )
+    objects, version, error = _api(place, cluster) if states else (None, "", "the cluster is stopped")
+    machines = tuple(_machine(place.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
+    return Facts(clocks.now(place), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
+
+
+def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None) -> Machine:
+    files = machine_files.read(root)
+    certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
+    report = report or machine_report.Report()
+    return Machine(
+        machine.name,
+        machine.role,
+        machine.address,
+        str(state["state"]) if state else "off",
+        str(state["reason"] or "") if state else "",
+        files,
+        _folders(root),
+        tuple(manifests.read(path, file.text) for path, file in sorted(files.items()) if path.startswith(MANIFESTS + "/") and "/." not in path),
+        certificates,
+        keys,
+        report.units,
+        report.journals,
+        report.containers,
+        manifests.commands(files, report.command_lines),
+        report.programs,
+        report.etcd,
+    )
+
+
+def _folders(root: Path) -> dict[str, File]:
+    """Folders whose owner, mode or absence matters; `text` lists what is in them."""
+    found = {}
+    for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
+        try:
+            status = path.stat()
+            found["/" + path.relative_to(root).as_posix()] = File("\n".join(sorted(os.listdir(path))), stat.S_IMODE(status.st_mode), status.st_uid)
+        except OSError:
+            continue
+    return found
+
+
+def _api(place: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
+    """The lists, the API server's version, and what was refused, or why there is no answer."""
+    try:
+        return asyncio.run(_ask(admin_kubeconfig.of_cluster(place, cluster)))
+    except (*rest.FAILURES, CommandError) as error:
+        return None, "", str(error)
+    except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:
+        return None, "", f"cannot use {place.kubeconfig.name}: {error}"
+
+
+async def _ask(path: Path) -> tuple[dict[str, list[Object]], str, str]:
+    async with rest.Client(kubeconfig.from_file(str(path)), user_agent="kubette", timeout_s=API_TIMEOUT_S) as api:
+        version = await api.request("GET", "/version", {})
+        listed: dict[str, list[Object]] = {}
+        refusals = []
+        async with asyncio.TaskGroup() as group:
+            tasks = {resource.resource: group.create_task(_list(api, resource)) for resource in LISTED}
+        for name, task in tasks.items():
+            objects = task.result()
+            if isinstance(objects, str):
+                refusals.append(objects)
+            else:
+                listed[name] = objects
+        return listed, str(version.get("gitVersion", "")), next(iter(refusals), "")
+
+
+async def _list(api: rest.Client, resource: Resource) -> list[Object] | str:
+    """The objects, or why there are none to be had."""
+    try:
+        return (await api.list_all(resource))[0]
+    except rest.FAILURES as error:
+        return str(error)

@@ -1,0 +1,218 @@
+"""What one machine tells about itself: a process on each, all machines at once, prints sections (`tell`), and they are read here."""
+
+import contextlib
+import functools
+import io
+import json
+import os
+import re
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from kubette.cluster.access import on_machines
+from kubette.cluster.access.calls import Programs
+from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
+
+UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
+PROPERTIES = "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
+JOURNAL_LINES, LOG_LINES = 200, 20
+_MARK = "=====kubette:"
+_UNKNOWN_FLAG = re.compile(r"unknown flag: --|flag provided but not defined: -")
+# etcdctl's own patience (5 s) would be felt: a member that is there answers in milliseconds.
+_ETCDCTL = ("etcdctl", "--dial-timeout=1s", "--command-timeout=2s")
+# `origin` is written when a cluster is set up, and by nobody else.
+_CLIENTS = {
+    "kubeadm": {
+        "ca": "/etc/kubernetes/pki/etcd/ca.crt",
+        "certificate": "/etc/kubernetes/pki/etcd/server.crt",
+        "key": "/etc/kubernetes/pki/etcd/server.key",
+        "member": "/etc/kubernetes/manifests/etcd.yaml",
+        "client": "/etc/kubernetes/manifests/kube-apiserver.yaml",
+        "origin": "/registry/configmaps/kube-system/kubeadm-config",
+    },
+    "systemd": {
+        "ca": "/etc/etcd/ca.crt",
+        "certificate": "/etc/etcd/etcd-server.crt",
+        "key": "/etc/etcd/etcd-server.key",
+        "member": "/etc/systemd/system/etcd.service",
+        "client": "/etc/systemd/system/kube-apiserver.service",
+        "origin": "/registry/clusterroles/system:kube-apiserver-to-kubelet",
+    },
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """What is asked of a machine."""
+
+    style: str
+    is_control_plane: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    units: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    journals: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    containers: tuple[Container, ...] = ()
+    command_lines: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    etcd: Etcd | None = None
+
+
+def tell(wanted: Wanted, programs: Programs) -> int:
+    """On the machine itself."""
+    _section("units")
+    programs.call(["systemctl", "show", *(f"{unit}.service" for unit in UNITS), "-p", PROPERTIES])
+    for unit in _asked(wanted):
+        _section(f"journal {unit}")
+        programs.call(["journalctl", "-u", unit, "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"], silent=True)
+    _section("containers")
+    programs.call(["crictl", "--timeout=3s", "ps", "-a", "-o", "json"], silent=True)
+    for folder in Path("/var/log/pods").glob("kube-system_*/*"):
+        _section(f"log {folder}")
+        for log in sorted(folder.glob("*.log"), key=lambda path: (len(path.name), path.name))[-2:]:
+            print(*log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n")
+    if wanted.is_control_plane:
+        _tell_etcd(_CLIENTS[wanted.style], programs)
+    return 0
+
+
+def _section(name: str) -> None:
+    print(f"{_MARK}{name}", flush=True)  # programs may write past the text's buffer
+
+
+def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
+    """A member of this machine is asked where its own file says that it listens; where there is none, etcd is asked as the API server's flags say."""
+    member = _text(client["member"])
+    if member:
+        endpoints = _flag(member, "listen-client-urls", "//127.0.0.1") or "https://127.0.0.1:2379"
+        pair = client["ca"], client["certificate"], client["key"]
+    else:
+        server = _text(client["client"])
+        endpoints = _flag(server, "etcd-servers")
+        pair = _flag(server, "etcd-cafile"), _flag(server, "etcd-certfile"), _flag(server, "etcd-keyfile")
+    names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_ENDPOINTS")
+    os.environ |= {"ETCDCTL_API": "3", **dict(zip(names, (*pair, endpoints), strict=True))}
+    _section("members")
+    with contextlib.redirect_stderr(sys.stdout):
+        programs.call([*_ETCDCTL, "member", "list", "-w", "json"])
+    _section("statuses")
+    programs.call([*_ETCDCTL, "endpoint", "status", "--cluster", "-w", "json"], silent=True)
+    _section("alarms")
+    programs.call([*_ETCDCTL, "alarm", "list"], silent=True)
+    _section("lacks")
+    answer = io.TextIOWrapper(io.BytesIO())
+    with contextlib.redirect_stdout(answer):
+        code = programs.call([*_ETCDCTL, "get", client["origin"], "--keys-only"], silent=True)
+    if code == 0 and not answer.buffer.tell():
+        print(client["origin"])
+
+
+def _text(path: str) -> str:
+    try:
+        return Path(path).read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def _flag(text: str, name: str, like: str = "") -> str:
+    """A flag's value in a manifest or a unit file; of a list the first that is `like` that."""
+    values = (value for found in re.findall(rf"--{name}[= ](\S*)", text) for value in found.split(","))
+    return next((value for value in values if like in value), "")
+
+
+def _asked(wanted: Wanted) -> tuple[str, ...]:
+    if wanted.style == "kubeadm":
+        return ("kubelet",)
+    return ("kubelet", "kube-proxy", *CONTROL_PLANE) if wanted.is_control_plane else ("kubelet", "kube-proxy")
+
+
+def of_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted], timeout_s: float) -> dict[str, Report]:
+    """The reports of the machines that could be entered."""
+    programs = Programs()
+    started = {name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()}
+    reports = {name: read(on_machines.finish(one, timeout_s).output) for name, one in started.items()}
+    for name, report in reports.items():
+        for component in sorted(c for c in CONTROL_PLANE if _UNKNOWN_FLAG.search("\n".join(_words_of(report, c)))):
+            usage = on_machines.run(pids[name], [component, "--help"], timeout_s).output
+            reports[name] = _with_program(reports[name], component, tuple(re.findall(r"--([a-z][a-z0-9-]+)", usage)))
+    return reports
+
+
+def _with_program(report: Report, component: str, flags: tuple[str, ...]) -> Report:
+    programs = {**report.programs, component: flags}
+    return Report(report.units, report.journals, report.containers, report.command_lines, programs, report.etcd)
+
+
+def _words_of(report: Report, component: str) -> tuple[str, ...]:
+    return (*report.journals.get(component, ()), *(line for c in report.containers if c.name == component for line in c.log))
+
+
+def read(output: str) -> Report:
+    """The script's output, section by section."""
+    sections: dict[str, list[str]] = {}
+    current: list[str] = []
+    for line in output.splitlines():
+        if line.startswith(_MARK):
+            current = sections.setdefault(line.removeprefix(_MARK), [])
+        else:
+            current.append(line)
+    units = [dict(pair.partition("=")[::2] for pair in block.splitlines()) for block in "\n".join(sections.get("units", [])).split("\n\n")]
+    return Report(
+        units={unit["Id"].removesuffix(".service"): unit for unit in units if unit.get("Id")},
+        journals={name.removeprefix("journal "): tuple(lines) for name, lines in sections.items() if name.startswith("journal ")},
+        containers=_containers(sections),
+        etcd=_etcd(sections) if "members" in sections else None,
+    )
+
+
+def _json(lines: list[str]) -> Any:
+    try:
+        return json.loads("\n".join(lines))
+    except ValueError:
+        return None
+
+
+def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
+    """The newest attempt of each container, and what the last two attempts wrote (a new one has written nothing yet)."""
+    newest: dict[tuple[str, str], dict[str, Any]] = {}
+    for each in (_json(sections.get("containers", [])) or {}).get("containers") or []:
+        labels = each["labels"]
+        key = labels["io.kubernetes.pod.uid"], each["metadata"]["name"]
+        if key not in newest or int(each["createdAt"]) > int(newest[key]["createdAt"]):
+            newest[key] = each
+    found = []
+    for (uid, name), each in newest.items():
+        labels = each["labels"]
+        pod, namespace = labels["io.kubernetes.pod.name"], labels["io.kubernetes.pod.namespace"]
+        log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
+        found.append(Container(name, pod, namespace, each["state"], int(each["metadata"].get("attempt", 0)), tuple(map(_content, log))))
+    # A static pod that was edited is a new pod: the newest of its name counts.
+    found.sort(
+        key=lambda c: -max(int(e["createdAt"]) for (_, n), e in newest.items() if n == c.name and e["labels"]["io.kubernetes.pod.name"] == c.pod)
+    )
+    return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
+
+
+def _content(line: str) -> str:
+    """A line of the CRI log format without its time, stream and tag."""
+    matched = re.match(r"\S+ (?:stdout|stderr) [FP] (.*)", line)
+    return matched[1] if matched else line
+
+
+def _etcd(sections: Mapping[str, list[str]]) -> Etcd:
+    # Warnings may stand before the answer.
+    members = next((found for line in sections["members"] if isinstance(found := _json([line]), dict) and "members" in found), None)
+    if members is None:
+        lines = [line for line in sections["members"] if line.strip()]
+        return Etcd(error=lines[-1].strip() if lines else "no answer")
+    statuses = _json(sections.get("statuses", [])) or []
+    return Etcd(
+        tuple(members.get("members") or ()),
+        tuple(statuses),
+        tuple(line for line in sections.get("alarms", []) if "alarm:" in line),
+        lacks="".join(sections.get("lacks", [])).strip(),
+    )

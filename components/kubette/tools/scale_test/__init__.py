@@ -1,0 +1,1 @@
+"""Loads a cluster in steps and measures upstream's service levels, as clusterloader2 does."""

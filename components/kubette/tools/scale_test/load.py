@@ -1,0 +1,152 @@
+"""Carries out the steps in a namespace of their own, and measures meanwhile."""
+
+import asyncio
+import contextlib
+import dataclasses
+import math
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.client import discovery, resources
+from kubette.client.kubeconfig import ClientConfig
+from kubette.client.reflector import Reflector
+from kubette.client.resources import Resource
+from kubette.client.rest import FAILURES, REQUEST_TIMEOUT_S, Client
+from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.kubeadm import cluster_api
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+from kubette.tools.scale_test import service_levels, steps
+from kubette.tools.scale_test.census import Census
+
+Object = dict[str, Any]
+
+STEP_TIMEOUT_S = 900.0
+SAMPLE_S, PROBE_S = 0.25, 1.0
+WRITERS = 16
+_AGENT = "kubette-scale-test"
+
+
+async def run(connection: ClientConfig, test: Object, progress: Progress, keep: bool) -> Object:
+    """The report. A step that fails is the last. Raises CommandError, and what the client raises."""
+    async with Client(connection, _AGENT) as api:
+        served, kinds = await discovery.discover(api), {}
+        for name, body in test["objects"].items():
+            if (found := served.by_kind(body["apiVersion"], body["kind"])) is None or not found.namespaced:
+                raise CommandError(f'objects.{name}: the cluster has no namespaced kind "{body["kind"]}" in version "{body["apiVersion"]}"')
+            kinds[name] = dataclasses.replace(found, version=body["apiVersion"].rpartition("/")[2])
+        namespace = meta.name(await api.create(resources.NAMESPACES, "", {"metadata": {"generateName": "scale-test-"}}))
+        try:
+            await cluster_api.retried(lambda: api.get(resources.SERVICEACCOUNTS, namespace, "default"))
+            return await _Run(api, namespace, test, kinds, progress).measure()
+        finally:
+            if not keep:
+                await api.delete(resources.NAMESPACES, "", namespace)
+
+
+class _Run:
+    def __init__(self, api: Client, namespace: str, test: Object, kinds: dict[str, Resource], progress: Progress) -> None:
+        self._api, self._namespace, self._test, self._kinds, self._progress = api, namespace, test, kinds, progress
+        self._census, self._began = Census(SYSTEM_CLOCK), SYSTEM_CLOCK.monotonic()
+        self._copies: dict[str, int] = dict.fromkeys(kinds, 0)
+        self._samples: list[Object] = []
+        self._answers: list[Object] = []
+        self._judged_startups: list[float] = []
+
+    def _now(self) -> float:
+        return SYSTEM_CLOCK.monotonic() - self._began
+
+    async def measure(self) -> Object:
+        nodes = len((await self._api.list_all(resources.NODES, metadata_only=True))[0])
+        self._progress.say(f"Testing {nodes} nodes, in namespace {self._namespace} ...")
+        before, done = await self._histograms(), []
+        async with Scope() as scope:
+            for work in (Reflector(self._api, resources.PODS, self._census, self._namespace).run(), self._sample(), self._probe()):
+                scope.start(work)
+            for step in self._test["steps"]:
+                done.append(await self._step(step))
+                if done[-1]["error"]:
+                    break
+            calls = service_levels.calls(before, await self._histograms())
+        self._samples.append({"at": self._now(), **self._census.counts})
+        levels = service_levels.judge(calls, self._judged_startups, [one["seconds"] for one in self._answers], self._test["limits"])
+        passed = not done[-1]["error"] and not any(one["missed"] for one in levels)
+        return {"passed": passed, "nodes": nodes, "steps": done, "levels": levels, "calls": calls, "pods": self._samples, "answers": self._answers}
+
+    async def _histograms(self) -> service_levels.Histograms:
+        return service_levels.histograms((await self._api.request_bytes("GET", "/metrics", accept="text/plain")).decode())
+
+    async def _sample(self) -> None:
+        while True:
+            self._samples.append({"at": self._now(), **self._census.counts})
+            await asyncio.sleep(SAMPLE_S)
+
+    async def _probe(self) -> None:
+        """As `kubectl get pods -n kube-system`: a new connection, and a list that has to be up to date."""
+        while True:
+            at, seconds = self._now(), REQUEST_TIMEOUT_S  # a refusal counts as no answer
+            with contextlib.suppress(*FAILURES):
+                async with Client(self._api.config, _AGENT) as newcomer:
+                    await newcomer.list(resources.PODS, "kube-system", limit=500)
+                    seconds = self._now() - at
+            self._answers.append({"at": at, "seconds": seconds})
+            await asyncio.sleep(PROBE_S)
+
+    async def _step(self, step: Object) -> Object:
+        at, error, counts = self._now(), "", self._census.counts
+        startups = self._census.startups = list[float]()
+        try:
+            with self._progress.phase(step["name"]):
+                async with asyncio.timeout(step.get("timeout", STEP_TIMEOUT_S)):
+                    if "object" in step:
+                        await self._write(step)
+                    while "pods" in step and not await self._has_arrived(step):  # noqa: ASYNC110
+                        await asyncio.sleep(SAMPLE_S)
+                await asyncio.sleep(step.get("hold", 0))
+        except TimeoutError:
+            error = f"timed out with {', '.join(f'{count} pods {stage}' for stage, count in counts.items())}"
+        except FAILURES as failure:
+            error = str(failure)
+        if not step.get("burst"):
+            self._judged_startups += startups
+        times = {f"startupP{rank}": service_levels.percentile(startups, rank / 100) for rank in (50, 99)}
+        return {
+            "name": step["name"],
+            "at": at,
+            "seconds": self._now() - at,
+            "ready": counts["ready"],
+            "started": len(startups),
+            **times,
+            "error": error,
+        }
+
+    async def _write(self, step: Object) -> None:
+        """Creates the copies that are lacking, deletes those too many, and patches all that stay."""
+        name, began = step["object"], self._now()
+        resource, had = self._kinds[name], self._copies[name]
+        wanted = self._copies[name] = step.get("count", had)
+        work = enumerate(range(0 if "patch" in step else min(had, wanted), max(had, wanted)))
+
+        async def writer() -> None:
+            for turn, number in work:
+                await asyncio.sleep(began + turn / step.get("perSecond", math.inf) - self._now())
+                copy = f"{name}-{number}"
+                if number >= had:
+                    await self._api.create(resource, self._namespace, steps.copy_of(self._test["objects"][name], copy))
+                if number >= wanted:
+                    await self._api.delete(resource, self._namespace, copy, propagation_policy="Background")
+                elif "patch" in step:
+                    await self._api.patch(resource, self._namespace, copy, steps.copy_of(step["patch"], copy))
+
+        try:
+            async with asyncio.TaskGroup() as group:
+                for _ in range(WRITERS):
+                    group.create_task(writer())
+        except ExceptionGroup as failures:
+            raise failures.exceptions[0] from None
+
+    async def _has_arrived(self, step: Object) -> bool:
+        if any(count != step["pods"] for count in self._census.counts.values()):
+            return False
+        return "patch" not in step or all(map(steps.is_rolled_out, (await self._api.list_all(self._kinds[step["object"]], self._namespace))[0]))

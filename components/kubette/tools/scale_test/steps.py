@@ -1,0 +1,54 @@
+"""Pure: the file of a scale test: objects by name, and steps that say how many copies of one there shall be."""
+
+import json
+from typing import Any
+
+from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
+from kubette.tools.scale_test.service_levels import LEVELS
+
+Object = dict[str, Any]
+
+_STEP = {
+    "name": Required(str),
+    "object": str,
+    "count": Between(0, 1_000_000),
+    "patch": dict,
+    "perSecond": Between(0.001),
+    "pods": Between(0),
+    "hold": duration,
+    "timeout": duration,
+    "burst": bool,
+}
+_FILE = {"objects": {str: dict}, "steps": Required([_STEP]), "limits": dict.fromkeys(LEVELS, duration)}
+
+
+def read(document: Any) -> Object:
+    """Raises ShapeError."""
+    test: Object = {"objects": {}, "limits": {}} | decode(document, _FILE)
+    for name, body in test["objects"].items():
+        head = {"apiVersion": Required(str), "kind": Required(str), "metadata": dict}
+        decode({field: body.get(field) for field in head}, head, f"objects.{name}")
+    for index, step in enumerate(test["steps"]):
+        if step.keys() & {"object", "count", "patch", "perSecond"}:
+            decode({"object": step.get("object")}, {"object": Required(tuple(test["objects"]))}, f"steps[{index}]")
+            if not step.keys() & {"count", "patch"}:
+                raise ShapeError(f"steps[{index}]: Required value: count or patch")
+    return test
+
+
+def copy_of(body: Object, name: str) -> Object:
+    """With that name, which also stands wherever `${name}` does."""
+    made: Object = json.loads(json.dumps(body).replace("${name}", name))
+    return made | {"metadata": (made.get("metadata") or {}) | {"name": name}}
+
+
+def is_rolled_out(obj: Object) -> bool:
+    """A workload's controller has seen its last change and replaced all pods. Of other kinds nothing is known."""
+    if obj["kind"] not in ("Deployment", "StatefulSet", "DaemonSet"):
+        return True
+    status = obj.get("status") or {}
+    updated, wanted = (
+        status.get("updatedReplicas", status.get("updatedNumberScheduled", 0)),
+        obj["spec"].get("replicas", status.get("desiredNumberScheduled")),
+    )
+    return bool(status.get("observedGeneration") == obj["metadata"]["generation"] and updated == wanted)

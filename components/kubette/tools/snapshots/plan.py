@@ -1,0 +1,217 @@
+"""Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their answers mean.
+
+A restore is a row of steps, one after the other, each on all its machines at once. Every script may be carried out again: whoever is interrupted goes on with the step that
+was not finished. No member may start with the new data while one still runs with the old, so all are stopped before the folders are changed; and API servers are
+stopped all that time, for they remember what they have seen.
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from kubette.cluster.errors import CommandError
+from kubette.tools.doctor.facts import MANIFESTS
+from kubette.tools.snapshots.lines import Beside, Call, Line, Until
+from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Member
+
+BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
+ASIDE = "/etc/kubernetes/kubette-restore"  # manifests of what is stopped
+SCRATCH_CLIENT, SCRATCH_PEER = 23790, 23800
+STATUS, LIVE, SCRATCH = "status.json", "live.json", "scratch.json"
+NOW, THEN = "now.json", "then.json"
+READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"  # of the machine itself: kubectl's own kubeconfig may go through a balancer
+KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """`scripts`: machine → its lines."""
+
+    name: str
+    title: str
+    scripts: Mapping[str, Sequence[Line]]
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """What `etcdutl snapshot status` says."""
+
+    hash: int
+    revision: int
+    keys: int
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class Sum:
+    """What a member says of its data at the snapshot's revision; `revision` is where it is itself."""
+
+    revision: int
+    hash: int
+    compacted: int
+    keys: int
+
+
+def folder(identity: str) -> str:
+    """Where a machine keeps what is needed while a backup or a restore lasts."""
+    return f"/var/lib/kubette-snapshots/{identity}"
+
+
+def save_script(member: Member, work: str) -> list[Line]:
+    return [f"mkdir -p {work}", member.etcdctl("snapshot", "save", f"{work}/snapshot.db"), status_call(work)]
+
+
+def status_call(work: str) -> Call:
+    return Call([ETCDUTL, "snapshot", "status", f"{work}/snapshot.db", "-w", "json"], f"{work}/{STATUS}")
+
+
+def sum_calls(member: Member, work: str, into: str, revision: int, url: str = "") -> list[Line]:
+    """What a member says of its data at a revision."""
+    # A range says how many keys there are, whatever its limit.
+    count = ("get", "", "--prefix", "--keys-only", "--limit=1", f"--rev={revision}", "-w", "json")
+    return [
+        member.etcdctl("endpoint", "hashkv", f"--rev={revision}", "-w", "json", url=url, into=f"{work}/hash-{into}"),
+        member.etcdctl(*count, url=url, into=f"{work}/count-{into}"),
+    ]
+
+
+def scratch_script(member: Member, work: str, revision: int, keys_into: str = "") -> list[Line]:
+    """Restores the snapshot into a member of nobody's cluster and asks that one. With `keys_into` its keys are listed in that file."""
+    client, peer = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}", f"http://127.0.0.1:{SCRATCH_PEER}"
+    whose = [
+        *("--name=scratch", f"--data-dir={work}/scratch", f"--initial-cluster=scratch={peer}"),
+        *(f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=scratch"),
+    ]
+    urls = [f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}"]
+    certificates = (
+        [f"--trusted-ca-file={member.ca_file}", "--client-cert-auth", f"--cert-file={member.cert_file}", f"--key-file={member.key_file}"]
+        if member.cert_file
+        else []
+    )
+    return [
+        f"rm -rf {work}/scratch",
+        Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", *whose]),
+        Beside([ETCD, *whose, *urls, *certificates], f"{work}/scratch.log"),
+        Until(member.etcdctl(*ANSWERS, url=client)),
+        *sum_calls(member, work, SCRATCH, revision, client),
+        *([member.etcdctl(*KEYS, url=client, into=f"{work}/{keys_into}")] if keys_into else []),
+    ]
+
+
+def now_script(member: Member, work: str) -> list[Line]:
+    """The keys that there are now."""
+    return [f"mkdir -p {work}", member.etcdctl(*KEYS, into=f"{work}/{NOW}")]
+
+
+def status_of(text: str) -> Status:
+    answer = json.loads(text)
+    return Status(answer["hash"], answer["revision"], answer["totalKey"], answer["totalSize"])
+
+
+def sum_of(hash_text: str, count_text: str) -> Sum:
+    said, counted = json.loads(hash_text)[0]["HashKV"], json.loads(count_text)
+    return Sum(counted["header"]["revision"], said["hash"], said.get("compact_revision", 0), counted.get("count", 0))
+
+
+def difference(status: Status, live: Sum, scratch: Sum) -> str:
+    """Why a snapshot is not what its member has; empty when it is."""
+    if scratch.revision != status.revision:
+        return f"restored it is at revision {scratch.revision}, and the file says {status.revision}"
+    if scratch.keys != live.keys:
+        return f"restored it has {scratch.keys} keys at revision {status.revision}, and etcd has {live.keys}"
+    if live.compacted != scratch.compacted:
+        return f"etcd was compacted meanwhile (to revision {live.compacted}): nothing can be said; try again"
+    if scratch.hash != live.hash:
+        return f"restored its keys have hash {scratch.hash:x} at revision {status.revision}, and etcd's have {live.hash:x}"
+    return ""
+
+
+def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
+    """Why a restore must not begin; empty when it may."""
+    away = [member.machine for member in members if states.get(member.machine) != "running"]
+    if away:
+        return f'machine "{away[0]}" is {states.get(away[0], "off")}: its member of etcd would come back with the old data; kubette machine start {away[0]}'
+    return ""
+
+
+def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, identity: str, keys: int) -> list[Step]:
+    """`servers` are the machines of API servers, as units or static pods; `keys` is how many the snapshot has."""
+    work = folder(identity)
+    initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
+    return [
+        Step(
+            "restore", "Restoring the snapshot into new data directories", {m.machine: _restore_script(m, initial, identity, work) for m in members}
+        ),
+        Step("stop-apiserver", "Stopping the API servers", {name: _stop("kube-apiserver", are_units) for name in servers}),
+        Step("stop-etcd", "Stopping etcd", {m.machine: _stop("etcd", m.is_unit) for m in members}),
+        Step("switch", "Putting the new data directories in the place of the old", {m.machine: _switch_script(m, identity) for m in members}),
+        Step("start-etcd", "Starting etcd", {m.machine: [*_start("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members}),
+        Step("check", "Comparing with the snapshot", {m.machine: _check_script(m, keys, work) for m in members}),
+        Step(
+            "start-apiserver",
+            "Starting the API servers",
+            {name: [*_start("kube-apiserver", are_units), f"until {READY} >/dev/null; do sleep 0.3; done"] for name in servers},
+        ),
+    ]
+
+
+def _new(member: Member, identity: str) -> str:
+    return f"{member.data_dir}-new-{identity}"
+
+
+def old(member: Member, identity: str) -> str:
+    """Where the data from before a restore stay."""
+    return f"{member.data_dir}-before-{identity}"
+
+
+def _restore_script(member: Member, initial: str, identity: str, work: str) -> list[Line]:
+    """A token of its own gives the members other ids than any member had before: one of the old cluster cannot join."""
+    new, data = _new(member, identity), member.data_dir
+    whose = [f"--name={member.name}", f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={member.peer_url}"]
+    how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
+    return [
+        f"rm -rf {new} {new}.part",
+        Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", f"--data-dir={new}.part", *whose, *how]),
+        f"[ ! -e {data} ] || chown -R --reference={data} {new}.part; mv {new}.part {new}",
+    ]
+
+
+def _switch_script(member: Member, identity: str) -> list[Line]:
+    new, before = _new(member, identity), old(member, identity)
+    return [
+        f"""[ -d {new} ] || exit 0
+[ -e {before} ] || [ ! -e {member.data_dir} ] || mv {member.data_dir} {before}
+mv {new} {member.data_dir}
+sync"""
+    ]
+
+
+def _check_script(member: Member, keys: int, work: str) -> list[Line]:
+    file = f"{work}/count"
+    return [
+        member.etcdctl("get", "", "--prefix", "--keys-only", "--limit=1", "-w", "fields", into=file),
+        f"""found=$(sed -n 's/^"Count" : //p' {file}); [ "$found" = {keys} ] || {{ echo "etcd has $found keys, and the snapshot {keys}"; exit 1; }}""",
+    ]
+
+
+def _stop(component: str, is_unit: bool) -> list[Line]:
+    if is_unit:
+        return [f"systemctl stop {component}"]
+    return [
+        f"""mkdir -p {ASIDE}
+[ ! -e {MANIFESTS}/{component}.yaml ] || mv {MANIFESTS}/{component}.yaml {ASIDE}/
+until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
+    ]
+
+
+def _start(component: str, is_unit: bool) -> list[Line]:
+    return [f"systemctl start {component}" if is_unit else f"[ ! -e {ASIDE}/{component}.yaml ] || mv {ASIDE}/{component}.yaml {MANIFESTS}/"]
+
+
+def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:
+    """The member to take a snapshot of: the first that answers. Raises CommandError."""
+    for member in members:
+        if healthy.get(member.machine):
+            return member
+    names = ", ".join(member.machine for member in members)
+    raise CommandError(f"no member of etcd answers (on {names}): there is nothing to take a snapshot of")

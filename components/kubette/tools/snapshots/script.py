@@ -1,0 +1,61 @@
+"""Carries out what a plan has for one machine, in a process that has entered it."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NoReturn
+
+from kubette.cluster.access.calls import Programs
+from kubette.tools.snapshots.lines import Call, Line, Until
+
+PAUSE_S = 0.05
+TAIL_LINES = 20
+
+
+def carry_out(lines: Sequence[Line], programs: Programs) -> int:
+    """The exit code of the first line that fails, or 0."""
+    for which in (signal.SIGTERM, signal.SIGHUP):  # who asked is gone, or waits no longer
+        signal.signal(which, _stop)
+    os.umask(0o077)
+    with contextlib.ExitStack() as stack:
+        servers: list[tuple[subprocess.Popen[bytes], str]] = []
+        for line in lines:
+            if isinstance(line, str):
+                code = subprocess.run(["/bin/bash", "-euc", line], check=False).returncode
+            elif isinstance(line, Call):
+                code = programs.call(line.words, line.into)
+            elif isinstance(line, Until):
+                code = _until(line.call, programs, servers)
+            else:
+                log = stack.enter_context(open(line.log, "wb"))
+                server = subprocess.Popen(line.words, stdout=log, stderr=log)
+                stack.callback(_end, server)
+                servers.append((server, line.log))
+                code = 0
+            if code:
+                return code
+    return 0
+
+
+def _stop(*_: object) -> NoReturn:
+    sys.exit(1)
+
+
+def _end(server: subprocess.Popen[bytes]) -> None:
+    server.terminate()
+    server.wait()
+
+
+def _until(call: Call, programs: Programs, servers: Sequence[tuple[subprocess.Popen[bytes], str]]) -> int:
+    while programs.call(call.words, os.devnull, silent=True):
+        for server, log in servers:
+            if server.poll() is not None:
+                print(*Path(log).read_text(errors="replace").splitlines()[-TAIL_LINES:], sep="\n")
+                return 1
+        time.sleep(PAUSE_S)
+    return 0

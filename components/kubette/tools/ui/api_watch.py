@@ -1,0 +1,113 @@
+"""Keeps the world's nodes, pods, workloads, services and leaders equal to the API's, by watches; and says whether the API answers."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.client import kubeconfig, resources, rest
+from kubette.client.reflector import Reflector
+from kubette.client.resources import Resource
+from kubette.cluster.access import admin_kubeconfig
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout, spec
+from kubette.stdx import tasks
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.ui import summaries
+from kubette.tools.ui.world import World
+
+Object = dict[str, Any]
+
+SHOWN = (resources.NODES, resources.PODS, resources.DEPLOYMENTS, resources.STATEFULSETS, resources.DAEMONSETS, resources.SERVICES, resources.LEASES)
+ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)  # only a request's way leads through them
+ASK_EVERY_S, ASK_TIMEOUT_S = 2.0, 5.0
+RENEW_S, SETTLING_S = 120.0, 30.0
+_DISTURBING = ("fault/", "machine/", "api/")
+
+
+class ApiWatch:
+    """`api` is the client while there is a kubeconfig; `taps` are given every event's object."""
+
+    def __init__(self, place: layout.Layout, world: World) -> None:
+        self._place, self._world = place, world
+        self.api: rest.Client | None = None
+        self.taps: list[Callable[[Resource, Object], None]] = []
+        self._disturbed_at = -SETTLING_S
+        world.listeners.append(self._changed)
+
+    async def run(self) -> None:
+        while True:
+            try:
+                path = admin_kubeconfig.of_cluster(self._place, self._place.load())
+                await self._follow(kubeconfig.from_file(str(path)), path.read_bytes())
+            except (CommandError, spec.SpecError, kubeconfig.KubeconfigError, OSError) as error:
+                self._say(str(error))
+                await asyncio.sleep(ASK_EVERY_S)
+
+    def _changed(self, key: str) -> None:
+        if key.startswith(_DISTURBING):
+            self._disturbed_at = SYSTEM_CLOCK.monotonic()
+
+    def _say(self, trouble: str) -> None:
+        self._world.replace("api/", {"api/": {"kind": "api", "trouble": trouble}}, SYSTEM_CLOCK.wall())
+
+    async def _follow(self, config: kubeconfig.ClientConfig, text: bytes) -> None:
+        """Until the kubeconfig is another."""
+        async with rest.Client(config, user_agent="kubette-ui") as api, tasks.Scope() as scope:
+            self.api = api
+            try:
+                for resource in (*SHOWN, *ON_THE_WAY):
+                    namespace = "kube-system" if resource is resources.LEASES else ""
+                    scope.start(self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps), namespace)))
+                while self._place.kubeconfig.read_bytes() == text:
+                    self._say(await _trouble(api))
+                    await asyncio.sleep(ASK_EVERY_S)
+            finally:
+                self.api = None
+
+    async def _reflect(self, reflector: Reflector) -> None:
+        """A server that is paused, or cut off from etcd, keeps its watches open and says nothing. So they are opened anew from where they were, often after a fault."""
+        while True:
+            async with tasks.Scope() as scope:
+                scope.start(reflector.run())
+                opened = SYSTEM_CLOCK.monotonic()
+                while True:
+                    await asyncio.sleep(ASK_TIMEOUT_S)
+                    now = SYSTEM_CLOCK.monotonic()
+                    is_watching = bool(reflector.resource_version)  # a list has its own time limit
+                    if is_watching and (now - opened > RENEW_S or now - self._disturbed_at < SETTLING_S):
+                        break
+
+
+async def _trouble(api: rest.Client) -> str:
+    """By a read that needs etcd's quorum."""
+    try:
+        await api.request("GET", resources.NAMESPACES.path(name="kube-system"), timeout_s=ASK_TIMEOUT_S)
+    except rest.FAILURES as error:
+        return str(error) or type(error).__name__
+    return ""
+
+
+class _Sink:
+    def __init__(self, resource: Resource, world: World, taps: list[Callable[[Resource, Object], None]]) -> None:
+        self._resource, self._world, self._taps = resource, world, taps
+        self._kind = resource.kind.lower()
+
+    def replace(self, objects: list[Object]) -> None:
+        if self._resource in SHOWN:
+            things = {summaries.key(self._kind, obj): summaries.of(self._kind, obj) for obj in objects}
+            self._world.replace(f"{self._kind}/", things, SYSTEM_CLOCK.wall(), max(map(_revision, objects), default=0))
+
+    def apply(self, kind: str, obj: Object) -> None:
+        for tap in self._taps:
+            tap(self._resource, obj)
+        if self._resource in SHOWN:
+            thing = None if kind == "DELETED" else summaries.of(self._kind, obj)
+            self._world.put(summaries.key(self._kind, obj), thing, SYSTEM_CLOCK.wall(), _revision(obj))
+
+
+def _revision(obj: Object) -> int:
+    with contextlib.suppress(ValueError):
+        return int(meta.resource_version(obj))
+    return 0

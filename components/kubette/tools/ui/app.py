@@ -1,0 +1,92 @@
+"""Wires the page's server, prints its address, and runs until a signal."""
+
+import asyncio
+import contextlib
+import os
+import secrets
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from aiohttp import web
+
+from kubette.cluster.errors import CommandError
+from kubette.component_base import logs
+from kubette.machines import layout, spec
+from kubette.stdx import tasks
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.ui.api_watch import ApiWatch
+from kubette.tools.ui.etcd_watch import EtcdWatch
+from kubette.tools.ui.machine_ports import MachinePorts
+from kubette.tools.ui.machine_sockets import MachineSockets
+from kubette.tools.ui.machine_watch import MachineWatch
+from kubette.tools.ui.recorder import Recorder
+from kubette.tools.ui.server import Server
+from kubette.tools.ui.world import World
+
+SHUTDOWN_TIMEOUT_S = 1.0
+
+
+class _Unsaid:
+    """That the API is away is on the page; ten reflectors need not repeat it in the terminal."""
+
+    def write(self, *_: object, **__: object) -> None: ...
+
+
+def run(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, port: int, opens: bool) -> int:
+    try:
+        listener = socket.create_server(("127.0.0.1", port))
+    except OSError as error:
+        raise CommandError(f"cannot listen on 127.0.0.1:{port}: {os.strerror(error.errno or 0).lower()}; choose another with --port") from None
+    logs.set_sink(_Unsaid())
+    token = secrets.token_hex(16)
+    url = f"http://127.0.0.1:{listener.getsockname()[1]}/{token}/"
+    has_desktop = any(os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"))
+    with listener, _opened(url) if opens and has_desktop else contextlib.nullcontext():
+        asyncio.run(_serve(place, cluster, sockets, listener, token, url))
+    return 0
+
+
+async def _serve(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
+    world = World(SYSTEM_CLOCK.wall())
+    api, machines = ApiWatch(place, world), MachineWatch(place, cluster, world)
+    ports = MachinePorts(sockets, lambda: machines.pids)
+    etcd = EtcdWatch(place, cluster, world, ports)
+    recorder = Recorder(place, cluster, world, (api, machines, etcd), ports)
+    server = Server(place, cluster, world, api, recorder, token, dict(os.environ))
+    runner = web.AppRunner(server.application(), access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
+    ended = asyncio.Event()
+    for which in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        asyncio.get_running_loop().add_signal_handler(which, ended.set)
+    await runner.setup()
+    async with tasks.Scope() as scope:
+        try:
+            await machines.look()  # etcd's members are asked through their machines
+            for part in (api, machines, etcd, recorder):
+                scope.start(tasks.guard(part.run, _report))
+            await web.SockSite(runner, listener).start()
+            print(f'Cluster "{cluster.name}" is shown at\n{url}\nWhoever has this address can do all that you can. Ctrl-C ends it.', flush=True)
+            await ended.wait()
+        finally:
+            await runner.cleanup()
+
+
+def _report(error: BaseException) -> None:
+    print(f"warning: a watch failed and begins again: {type(error).__name__}: {error}", file=sys.stderr, flush=True)
+
+
+@contextlib.contextmanager
+def _opened(url: str) -> Iterator[None]:
+    """The browser is given a file that leads there: every user of the computer can read a command line."""
+    with tempfile.TemporaryDirectory(prefix="kubette-ui-") as folder:
+        page = Path(folder, "open.html")
+        page.write_text(f'<!doctype html><title>kubette</title><meta http-equiv="refresh" content="0;url={url}">\n')
+        silent = subprocess.DEVNULL
+        subprocess.Popen(
+            [sys.executable, "-P", "-m", "webbrowser", page.as_uri()], stdin=silent, stdout=silent, stderr=silent, start_new_session=True
+        )
+        yield

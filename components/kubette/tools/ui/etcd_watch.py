@@ -1,0 +1,85 @@
+"""Keeps the world's etcd members: what each says of itself. etcd has no watch of its own status, so each is asked, on a connection that stays open."""
+
+import asyncio
+import contextlib
+import ssl
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+
+from kubette.machines import layout, spec
+from kubette.stdx import tasks
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.ui import machine_ports
+from kubette.tools.ui.machine_ports import MachinePorts
+from kubette.tools.ui.world import Thing, World
+
+ASK_EVERY_S = 0.5
+_URL = "https://127.0.0.1:2379"
+# Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's will do.
+_OWN_PAIRS, _API_SERVERS_PAIR = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server"), "etc/kubernetes/pki/apiserver-etcd-client"
+
+
+class EtcdWatch:
+    def __init__(self, place: layout.Layout, cluster: spec.Cluster, world: World, ports: MachinePorts) -> None:
+        self._place, self._cluster, self._world, self._ports = place, cluster, world, ports
+        self._sessions: dict[str, aiohttp.ClientSession] = {}
+
+    async def run(self) -> None:
+        async with tasks.Scope() as scope:
+            for machine in self._cluster.etcd_members:
+                scope.start(self._follow(machine.name))
+            await scope.wait()
+
+    async def entries(self, member: str, after: int) -> list[dict[str, Any]]:
+        """When the member wrote and applied its entries since it was first asked; none of a member that does not tell."""
+        if member in self._sessions:
+            with contextlib.suppress(*machine_ports.FAILURES, LookupError):
+                async with self._sessions[member].get(f"{_URL}/debug/entries", params={"after": after}) as answer:
+                    return list((await answer.json())["entries"])
+        return []
+
+    async def _follow(self, name: str) -> None:
+        key = f"member/{name}"
+        while True:
+            with contextlib.suppress(*machine_ports.FAILURES):
+                async with self._ports.session(name, self._tls(name)) as session:
+                    self._sessions[name] = session
+                    try:
+                        while True:
+                            async with session.post(f"{_URL}/v3/maintenance/status", json={}) as answer:
+                                self._put(key, _member(name, await answer.json()))
+                            await asyncio.sleep(ASK_EVERY_S)
+                    finally:
+                        del self._sessions[name]
+            self._put(key, {**(self._world.things.get(key) or _member(name, {})), "role": "silent"})
+            await asyncio.sleep(ASK_EVERY_S)
+
+    def _put(self, key: str, member: Thing) -> None:
+        known = self._world.things.get(key)
+        if known is None:
+            self._world.find(key, member, SYSTEM_CLOCK.wall())
+        else:
+            self._world.put(key, member, SYSTEM_CLOCK.wall(), is_counting=(known["role"], known["term"]) == (member["role"], member["term"]))
+
+    def _tls(self, name: str) -> ssl.SSLContext:
+        """The server's certificate is not looked at: its CA would come from the machine whose loopback this is, and its dates are by that machine's clock."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        pairs: list[Path] = [self._place.machine_root(name) / pair for pair in _OWN_PAIRS]
+        for pair in (*pairs, self._place.machine_root(self._cluster.control_planes[0].name) / _API_SERVERS_PAIR):
+            with contextlib.suppress(OSError):
+                context.load_cert_chain(f"{pair}.crt", f"{pair}.key", password="")
+                break
+        return context
+
+
+def _member(name: str, status: dict[str, Any]) -> Thing:
+    header = status.get("header") or {}
+    leader = str(status.get("leader", "0"))
+    role = (
+        "no leader" if leader == "0" else "leader" if leader == str(header.get("member_id")) else "learner" if status.get("isLearner") else "follower"
+    )
+    numbers = {"term": status.get("raftTerm"), "commit": status.get("raftIndex"), "revision": header.get("revision")}
+    return {"kind": "member", "name": name, "role": role, **{word: int(number or 0) for word, number in numbers.items()}}

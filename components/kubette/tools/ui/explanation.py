@@ -1,0 +1,76 @@
+"""Why one pod does not run: its warnings, the last lines of the container that fails, and what the doctor's conditions make of it."""
+
+import asyncio
+import contextlib
+import copy
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.client import resources, rest
+from kubette.tools.doctor import finding
+from kubette.tools.doctor.conditions import pods as conditions
+from kubette.tools.doctor.facts import Facts
+
+Object = dict[str, Any]
+
+LOG_LINES, LOG_BYTES_MAX = 8, 8192
+NODES_MAX = 100  # whose taints are named
+TIMEOUT_S = 10.0
+
+
+async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> Object:
+    """Raises what a request raises."""
+    pod = await api.get(resources.PODS, namespace, name)
+    (events, _), nodes, (config_maps, _), (secrets, _), log = await asyncio.gather(
+        api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"),
+        api.list(resources.NODES, limit=NODES_MAX, field_selector=f"metadata.name={node}" if (node := pod["spec"].get("nodeName")) else ""),
+        api.list_all(resources.CONFIGMAPS, namespace, metadata_only=True),
+        api.list_all(resources.SECRETS, namespace, metadata_only=True),
+        _log(api, pod),
+    )
+    objects = {"pods": [_as_waiting(pod)], "events": events, "nodes": nodes.get("items") or [], "configmaps": config_maps, "secrets": secrets}
+    causes = finding.examine(Facts(now, style="", objects=objects), conditions.CONDITIONS)
+    return {"events": warnings(events), "log": log, "causes": [{"why": each.why, "remedy": each.remedy} for each in causes]}
+
+
+def warnings(events: list[Object]) -> list[Object]:
+    """One line for each reason, in its newest words."""
+    lines: dict[str, Object] = {}
+    for event in sorted(events, key=lambda each: each.get("lastTimestamp") or each.get("eventTime") or ""):
+        if event.get("type") == "Warning":
+            reason = event.get("reason", "")
+            count = event.get("count") or (event.get("series") or {}).get("count") or 1
+            lines[reason] = {"reason": reason, "message": event.get("message", ""), "count": count + lines.get(reason, {}).get("count", 0)}
+    return list(lines.values())
+
+
+def _statuses(pod: Object) -> list[Object]:
+    status = pod.get("status") or {}
+    return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+
+
+def _as_waiting(pod: Object) -> Object:
+    """The doctor knows a crash by the wait that follows it; the page is quicker than that."""
+    pod = copy.deepcopy(pod)
+    for container in _statuses(pod):
+        if ((container.get("state") or {}).get("terminated") or {}).get("exitCode"):
+            container["lastState"], container["state"] = container["state"], {"waiting": {"reason": "CrashLoopBackOff"}}
+    return pod
+
+
+async def _log(api: rest.Client, pod: Object) -> Object | None:
+    """Of the first container that is not ready and has said something."""
+    for container in (each for each in _statuses(pod) if not each.get("ready")):
+        for is_previous in (False, True):
+            query = {
+                "container": container["name"],
+                "tailLines": str(LOG_LINES),
+                "limitBytes": str(LOG_BYTES_MAX),
+                "previous": str(is_previous).lower(),
+            }
+            with contextlib.suppress(*rest.FAILURES):
+                if text := await api.request_bytes(
+                    "GET", resources.PODS.path(meta.namespace(pod), meta.name(pod), "log"), query, timeout_s=TIMEOUT_S
+                ):
+                    return {"container": container["name"], "text": text.decode(errors="replace")}
+    return None

@@ -1,0 +1,89 @@
+"""What one open page is sent: the whole world once, then what has changed, a few times a second at most. A page that is slow gets fewer messages, not old ones.
+
+It may say `{"at": TIME | null, "step": -1 | 0 | 1}` for a moment of the past, and `{"record": BOOLEAN}`.
+"""
+
+import asyncio
+import contextlib
+import math
+from typing import Any
+
+import orjson
+from aiohttp import WSMsgType, web
+
+from kubette.stdx import tasks
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.ui.recorder import Recorder
+from kubette.tools.ui.world import World
+
+PAUSE_S = 0.05
+BEAT_S = 5.0  # a page that hears nothing for longer knows that it is alone
+
+
+class Feed:
+    def __init__(self, page: web.WebSocketResponse, world: World, recorder: Recorder) -> None:
+        self._page, self._world, self._recorder = page, world, recorder
+        self._changed = set(world.things)
+        self._wake = asyncio.Event()
+        self._last_mark = 0
+        self._journey: object = None
+        self._wanted: tuple[float, int] | None = None
+
+    async def serve(self, hello: dict[str, Any]) -> None:
+        """Until the page has gone."""
+        self._world.listeners.append(self._note)
+        self._recorder.listeners.append(self._wake.set)
+        try:
+            async with tasks.Scope() as scope:
+                scope.start(self._send({"hello": hello}))
+                async for message in self._page:
+                    if message.type is WSMsgType.TEXT:
+                        with contextlib.suppress(ValueError, TypeError, AttributeError):  # not of our page
+                            self._hear(orjson.loads(message.data))
+        finally:
+            self._world.listeners.remove(self._note)
+            self._recorder.listeners.remove(self._wake.set)
+
+    def _note(self, key: str) -> None:
+        self._changed.add(key)
+        self._wake.set()
+
+    def _hear(self, wish: dict[str, Any]) -> None:
+        if "record" in wish:
+            self._recorder.wish(bool(wish["record"]))
+        if "at" in wish:
+            self._wanted = math.inf if wish["at"] is None else float(wish["at"]), int(wish.get("step", 0))
+            self._wake.set()
+
+    async def _send(self, first: dict[str, Any]) -> None:
+        with contextlib.suppress(ConnectionError):
+            while True:
+                self._wake.clear()
+                await self._page.send_frame(orjson.dumps(first | self._news()), WSMsgType.TEXT)
+                first = {}
+                await asyncio.sleep(PAUSE_S)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(BEAT_S):
+                        await self._wake.wait()
+
+    def _news(self) -> dict[str, Any]:
+        world, (changed, self._changed) = self._world, (self._changed, set[str]())
+        news: dict[str, Any] = {"now": SYSTEM_CLOCK.wall(), "begins": world.begins, "revision": world.revision}
+        news["things"] = {key: world.things.get(key) for key in changed}
+        if world.marks and world.marks[-1]["id"] != self._last_mark:
+            news["marks"] = [mark for mark in world.marks if mark["id"] > self._last_mark]
+            self._last_mark = world.marks[-1]["id"]
+        if self._journey is not self._recorder.shown:
+            news["journey"] = self._journey = self._recorder.shown
+        if self._wanted is not None:
+            # In one message with the changes: the past is told against the present that the page has then.
+            news["past"], self._wanted = self._past(*self._wanted), None
+        return news
+
+    def _past(self, wanted: float, step: int) -> dict[str, Any] | None:
+        time = self._world.neighbour(wanted, step) if step else wanted
+        if time is None or time == math.inf:
+            return None
+        time = max(time, self._world.begins)
+        things, revision = self._world.at(time)
+        return {"time": time, "revision": revision, "things": things}

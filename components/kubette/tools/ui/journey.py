@@ -1,0 +1,266 @@
+"""Pure: the way of what a person asked of the API, and of all that followed from it, told from what was recorded meanwhile.
+
+kubectl → API server → etcd → watch → controller → scheduler → kubelet → runtime → proxy
+
+Every time is one that its component wrote down, turned from that machine's clock to the host's. What belongs to the request is what is tied to
+its object: by owners, or as an endpoint.
+"""
+
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass, field
+from typing import Any, NamedTuple
+
+import orjson
+
+from kubette.apimachinery import meta
+from kubette.stdx.clock_setting import UNSET, Setting
+from kubette.tools.trace import audit_records as audit
+from kubette.tools.trace import story
+
+Object = dict[str, Any]
+
+STEPS_MAX = 300
+CHANGING = ("create", "update", "patch", "delete")
+PROXY_METRIC = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
+_IN_ETCD = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions", "ingresses": "ingress"}
+_DOES = {"create": "creates", "update": "updates", "patch": "patches", "delete": "deletes"}
+_KNOWN_CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job", "cronjob", "endpointslice")
+
+
+class Ref(NamedTuple):
+    resource: str
+    namespace: str
+    name: str
+
+
+@dataclass(slots=True)
+class Records:
+    """Each is kept by the machine that it is from."""
+
+    requests: list[tuple[str, Object]] = field(default_factory=list)  # audit records
+    entries: dict[int, dict[str, Object]] = field(default_factory=dict)  # by index and member
+    seen: dict[tuple[Ref, int], tuple[float, Object]] = field(default_factory=dict)  # by revision: when a watch brought it, and the object
+    events: dict[str, Object] = field(default_factory=dict)
+    units: dict[str, tuple[str, Object]] = field(default_factory=dict)  # of containers and sandboxes that were started, by name
+    syncs: dict[str, list[float]] = field(default_factory=dict)  # when kube-proxy had written its rules
+    leaders: dict[str, str] = field(default_factory=dict)  # the machine of the scheduler and of the controller manager
+    clocks: dict[str, Setting] = field(default_factory=dict)  # as they were at the beginning; without a name the cluster's
+
+    def host_time(self, machine: str, time: float) -> float:
+        clock = self.clocks.get(machine) or self.clocks.get("", UNSET)
+        return clock.since + (time - clock.wall_at(clock.since)) / (clock.speed + clock.drift)
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """`process` on `machine` did it; `record` is the line that says so, `source` a name of `source_lines`."""
+
+    time: float
+    lane: str
+    title: str
+    detail: str
+    process: str
+    machine: str
+    about: Ref
+    record: str
+    source: str
+
+
+def is_of_a_person(request: Object) -> bool:
+    return not str(request["user"].get("username", "")).startswith("system:")
+
+
+def is_change(request: Object) -> bool:
+    about = request.get("objectRef") or {}
+    is_question = about.get("resource", "").endswith("reviews") or about.get("subresource") in ("exec", "attach", "portforward", "proxy", "token")
+    is_real = request["stage"] == audit.COMPLETE and "dryRun=" not in request["requestURI"]
+    return bool(is_real and request["verb"] in CHANGING and about.get("resource") not in (None, "events") and not is_question)
+
+
+def tell(records: Records) -> list[Object]:
+    """In the order of their times; none before a person has asked for something."""
+    requests = sorted(records.requests, key=lambda each: records.host_time(each[0], audit.received(each[1])))
+    asked = [(machine, request) for machine, request in requests if is_of_a_person(request)]
+    if not asked:
+        return []
+    family = _family(records, {_ref(request) for _, request in asked})
+    steps: list[Step] = []
+    for machine, request in requests:
+        if not is_of_a_person(request) and _ref(request) in family and audit.succeeded(request):
+            steps += _consequence(records, machine, request)
+    steps += [*_of_events(records, family), *_of_runtimes(records, family), *_of_proxies(records, steps)]
+    effects = [step.time for step in steps]
+    steps = [step for machine, request in asked for step in _request(records, machine, request, effects)] + steps
+    begins = steps[0].time
+    return [{**asdict(step), "about": step.about._asdict()} for step in sorted(steps, key=lambda step: step.time) if step.time >= begins][:STEPS_MAX]
+
+
+def _ref(request: Object) -> Ref:
+    about = request["objectRef"]
+    return Ref(about["resource"], "" if about["resource"] == "namespaces" else about.get("namespace", ""), about.get("name", ""))
+
+
+def _named(ref: Ref) -> str:
+    return f"{ref.resource}/{ref.name}"
+
+
+def _line(record: Object) -> str:
+    return orjson.dumps(record).decode()
+
+
+def _family(records: Records, roots: set[Ref]) -> set[Ref]:
+    ties: dict[Ref, set[Ref]] = {}
+    for (ref, _), (_, obj) in records.seen.items():
+        targets = [endpoint.get("targetRef") for endpoint in obj.get("endpoints") or ()]
+        for other in filter(None, (*meta.owner_references(obj), *targets)):
+            tied = Ref(f"{other.get('kind', '').lower()}s", ref.namespace, other.get("name", ""))
+            ties.setdefault(ref, set()).add(tied)
+            ties.setdefault(tied, set()).add(ref)
+    family, new = set[Ref](), roots
+    while new:
+        family |= new
+        new = {tied for ref in new for tied in ties.get(ref, ())} - family
+    return family
+
+
+def _written(records: Records, machine: str, request: Object) -> dict[str, Object]:
+    """The entry that a request put into etcd's log, as each member has it."""
+    ref = _ref(request)
+    ending = "/" + "/".join(filter(None, (_IN_ETCD.get(ref.resource, ref.resource), ref.namespace, ref.name)))
+    begins, ends = (records.host_time(machine, time) for time in (audit.received(request), audit.completed(request)))
+    for _, members in sorted(records.entries.items()):
+        if any(entry.get("key", "").endswith(ending) for entry in members.values()):
+            first = min((records.host_time(name, entry["appended"]) for name, entry in members.items() if "appended" in entry), default=0.0)
+            if begins <= first <= ends:
+                return members
+    return {}
+
+
+def _revision(members: dict[str, Object]) -> int:
+    return max((int(entry.get("revision", 0)) for entry in members.values()), default=0)
+
+
+def _request(records: Records, machine: str, request: Object, effects: list[float]) -> Iterator[Step]:
+    ref, user, annotations = _ref(request), request["user"], request.get("annotations") or {}
+    answer, received = request.get("responseStatus") or {}, records.host_time(machine, audit.received(request))
+
+    def step(time: float, lane: str, title: str, detail: str, source: str) -> Step:
+        return Step(time, lane, title, detail, "kube-apiserver", machine, ref, _line(request), source)
+
+    client = str(request.get("userAgent", "")).partition("/")[0] or "a client"
+    yield step(received, "kubectl", f"Asks to {request['verb']} {_named(ref)}", f"{request['requestURI'].partition('?')[0]}, by {client}", "request")
+    time = received + audit.took(request, "authentication")
+    yield step(time, "API server", "Authenticated", audit.credential(user), "authentication")
+    time += audit.took(request, "authorization")
+    is_allowed = annotations.get(audit.DECISION, "allow") == "allow"
+    reason = annotations.get(audit.REASON) or audit.unsaid_reason(user)
+    yield step(time, "API server", "Authorized" if is_allowed else "Forbidden", reason, "authorization")
+    members = _written(records, machine, request)
+    if audit.succeeded(request):
+        took = audit.took(request, "admission")
+        yield step(time + took, "API server", "Admitted", f"defaults, admission and validation took {took * 1000:.1f} ms", "admission")
+        in_etcd = sorted(_in_etcd(records, members, ref), key=lambda each: each.time)
+        yield from in_etcd
+        if seen := records.seen.get((ref, _revision(members))):
+            # Nobody writes down that a watch has brought something: it had by the time that this page saw it, or that a watcher acted.
+            committed = next((each.time for each in in_etcd if each.source == "quorum"), received)
+            time = min([seen[0], *(effect for effect in effects if effect > committed)])
+            detail = f"revision {_revision(members)} goes to all who watch {ref.resource}"
+            record = _line({"object": {"kind": seen[1].get("kind"), "name": ref.name, "resourceVersion": meta.resource_version(seen[1])}})
+            yield Step(time, "watch", "Watchers are told", detail, "kube-apiserver", machine, ref, record, "watch")
+    title = f"{'Answered' if audit.succeeded(request) else 'Refused'}: {answer.get('code')}"
+    yield step(records.host_time(machine, audit.completed(request)), "kubectl", title, answer.get("message") or answer.get("reason", ""), "answer")
+
+
+def _in_etcd(records: Records, members: dict[str, Object], ref: Ref) -> Iterator[Step]:
+    for name, entry in members.items():
+        told = []
+        if entry["leader"] and "appended" in entry:
+            told.append(("appended", "Proposed", f"the leader appends entry {entry['index']} in term {entry['term']}", "proposal"))
+        if "synced" in entry and "appended" in entry:
+            told.append(("synced", f"fsync on {name}", f"written and synced in {(entry['synced'] - entry['appended']) * 1000:.1f} ms", "fsync"))
+        if entry["leader"] and "committed" in entry:
+            told.append(("committed", "Quorum", f"a majority has it on disk: committed as revision {_revision(members)}", "quorum"))
+        for stage, title, detail, source in told:
+            yield Step(records.host_time(name, entry[stage]), "etcd", title, detail, "etcd", name, ref, _line(entry), source)
+
+
+def _consequence(records: Records, machine: str, request: Object) -> Iterator[Step]:
+    """What a component asked for because of it. A controller's report of what it did is no step."""
+    ref, user, subresource = _ref(request), audit.user(request), request["objectRef"].get("subresource", "")
+    revision = _revision(_written(records, machine, request))
+    obj = records.seen.get((ref, revision), (0.0, {}))[1]
+    time, stored = records.host_time(machine, audit.received(request)), f"revision {revision}" if revision else ""
+    does = f"{_DOES[request['verb']]} {_named(ref)}"
+    if subresource == "binding":
+        node = (obj.get("spec") or {}).get("nodeName", "a node")
+        process = "kube-scheduler"
+        yield Step(
+            time, "scheduler", f"Binds {ref.name} to {node}", stored, process, records.leaders.get(process, ""), ref, _line(request), "scheduler"
+        )
+    elif user.startswith(story.NODE_PREFIX):
+        state = "Ready" if meta.is_condition_true(obj, "Ready") else (obj.get("status") or {}).get("phase", "its status")
+        title = f"Reports {ref.name}: {state}" if subresource == "status" else does.capitalize()
+        yield Step(time, "kubelet", title, stored, "kubelet", user.removeprefix(story.NODE_PREFIX), ref, _line(request), "status")
+    elif subresource != "status" and ref.resource != "endpoints":
+        who, process = user.rpartition(":")[2], "kube-controller-manager"
+        source = next((name for name in _KNOWN_CONTROLLERS if who == f"{name}-controller"), "controller")
+        yield Step(
+            time,
+            "controller",
+            does.capitalize(),
+            ", ".join(filter(None, (who, stored))),
+            process,
+            records.leaders.get(process, ""),
+            ref,
+            _line(request),
+            source,
+        )
+
+
+def _of_events(records: Records, family: set[Ref]) -> Iterator[Step]:
+    for event in records.events.values():
+        about, reason = event.get("involvedObject") or {}, event.get("reason", "")
+        ref = Ref("pods", about.get("namespace", ""), about.get("name", ""))
+        if about.get("kind") != "Pod" or ref not in family:
+            continue
+        record = _line({name: event.get(name) for name in ("type", "reason", "message", "source", "involvedObject")})
+        if reason == "FailedScheduling":
+            lane, process, machine = "scheduler", "kube-scheduler", records.leaders.get("kube-scheduler", "")
+        elif (event.get("source") or {}).get("component") == "kubelet":
+            lane, process, machine = "kubelet", "kubelet", event["source"].get("host", "")
+        else:
+            continue
+        time = records.host_time(machine, story.event_time(event))
+        yield Step(time, lane, f"{reason}: {ref.name}", event.get("message", ""), process, machine, ref, record, lane)
+
+
+def _of_runtimes(records: Records, family: set[Ref]) -> Iterator[Step]:
+    containers = {
+        f"cri-{status.get('containerID', '').rpartition('/')[2]}.scope": (ref, status["name"])
+        for (ref, _), (_, obj) in records.seen.items()
+        if ref.resource == "pods"
+        for kind in ("initContainerStatuses", "containerStatuses")
+        for status in (obj.get("status") or {}).get(kind) or ()
+    }
+    for name, (machine, unit) in records.units.items():
+        namespace, _, pod = unit["Description"].removeprefix("cri sandbox ").partition("/")
+        ref, container = containers.get(name, (Ref("pods", namespace, pod), ""))
+        if ref in family:
+            title = f"Container {container} runs" if container else f"Sandbox of {ref.name} is up"
+            detail = f"process {unit['MainPID']}" + ("" if container else " holds the pod's namespaces")
+            record = _line({field: unit[field] for field in ("Id", "Description", "ActiveState", "MainPID", "ActiveEnterTimestamp")})
+            time = records.host_time(machine, unit["ActiveEnterTimestamp"])
+            yield Step(time, "runtime", title, detail, "containerd", machine, ref, record, "container" if container else "sandbox")
+
+
+def _of_proxies(records: Records, steps: list[Step]) -> Iterator[Step]:
+    """Each machine's first rules after the last change of endpoints; a slice that is tidied away afterwards is none."""
+    changes = [step for step in steps if step.about.resource == "endpointslices"]
+    last = max(changes, key=lambda step: (not step.title.startswith("Deletes"), step.time), default=None)
+    for machine, times in records.syncs.items():
+        if last is not None and (time := next((each for each in times if records.host_time(machine, each) > last.time), None)):
+            detail, record = "the Service's address leads to its ready pods", f"{PROXY_METRIC} {time}"
+            yield Step(
+                records.host_time(machine, time), "proxy", f"Rules written on {machine}", detail, "kube-proxy", machine, last.about, record, "proxy"
+            )

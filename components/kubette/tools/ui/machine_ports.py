@@ -1,0 +1,33 @@
+"""HTTP to a port on a machine's own loopback: it is reached also when the machine is cut off from all others."""
+
+import contextlib
+import ssl
+from collections.abc import AsyncIterator, Callable, Mapping
+from typing import Any
+
+import aiohttp
+
+from kubette.tools.ui.machine_sockets import MachineSockets
+
+TIMEOUT_S = 3.0
+FAILURES = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
+
+
+class MachinePorts:
+    """`pids` answers the PID 1 of the machines that have power."""
+
+    def __init__(self, sockets: MachineSockets, pids: Callable[[], Mapping[str, int]]) -> None:
+        self._sockets, self._pids = sockets, pids
+
+    @contextlib.asynccontextmanager
+    async def session(self, machine: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[aiohttp.ClientSession]:
+        """Its requests raise one of FAILURES."""
+
+        def make(_: object) -> Any:
+            if machine not in self._pids():
+                raise OSError("the machine does not run")
+            return self._sockets.make(self._pids()[machine])
+
+        connector = aiohttp.TCPConnector(socket_factory=make, ssl=tls or True)
+        async with aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(TIMEOUT_S), raise_for_status=True) as session:
+            yield session

@@ -1,0 +1,69 @@
+"""What `kubette up` hands to kubeadm."""
+
+import yaml
+
+from kubette.cluster.provision import bring_up, hard_way_files, kubeadm_config
+from kubette.kube_apiserver import config as apiserver_config
+from kubette.kube_apiserver.audit import policy
+from kubette.kube_apiserver.audit.policy import Level
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
+from kubette.kubeadm import documents
+from kubette.kubelet.decisions import eviction
+from kubette.machines import spec
+
+POLICY, UNKNOWN = policy.load(yaml.safe_load(kubeadm_config.audit_policy()))
+
+
+def test_kubeadm_understands_the_configuration() -> None:
+    for count in (1, 3):
+        cluster = spec.plan("dev", count, 1, "v1.37.0", "kubeadm")
+        text = yaml.safe_dump_all(kubeadm_config.configuration(cluster, "abcdef.0123456789abcdef", "key"))
+        loaded = documents.load(text)
+        made = loaded.cluster()
+        assert made.pod_subnet == spec.POD_NETWORK
+        assert made.control_plane_endpoint == (cluster.endpoint if count == 3 else "")
+        assert dict(made.extra_args("apiServer")) == kubeadm_config.AUDIT_FLAGS
+        assert loaded.by_kind["InitConfiguration"].get("certificateKey") == ("key" if count == 3 else None)
+        assert ("--upload-certs" in bring_up.init_command(cluster)) is (count == 3)
+    assert set(kubeadm_config.AUDIT_FLAGS) <= set(apiserver_config.flag_set().flags)
+
+
+def test_control_planes_without_workers_take_everybody_s_pods() -> None:
+    def taints(control_planes: int, workers: int) -> list[object]:
+        cluster = spec.plan("dev", control_planes, workers, "v1.37.0", "kubeadm")
+        token, pin = "abcdef.0123456789abcdef", f"sha256:{'0' * 64}"
+        texts = [yaml.safe_dump_all(kubeadm_config.configuration(cluster, token, "key"))]
+        for machine in cluster.control_planes[1:]:
+            command = bring_up.join_command(cluster, machine, token, pin, "key")
+            if not workers:
+                assert command == ["kubeadm", "join", f"--config=/{kubeadm_config.CONFIG}"]
+                texts.append(yaml.safe_dump(kubeadm_config.join_configuration(cluster, machine, token, pin, "key")))
+        by_hand = spec.plan("dev", control_planes, workers, "v1.37.0", "systemd")
+        found = [documents.load(text).by_kind for text in texts]
+        registered = [(kinds.get("InitConfiguration") or kinds["JoinConfiguration"])["nodeRegistration"].get("taints") for kinds in found]
+        return [*registered, hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0]).get("registerWithTaints", [])]
+
+    assert taints(1, 0) == [[], []]
+    assert taints(3, 0) == [[], [], [], []]
+    assert taints(3, 1) == [None, [hard_way_files.TAINT]]  # None: kubeadm's own
+
+
+def test_a_disk_that_is_nearly_full_does_not_put_the_machines_under_pressure() -> None:
+    by_hand = spec.plan("dev", 1, 1, "v1.37.0", "systemd")
+    text = yaml.safe_dump_all(kubeadm_config.configuration(spec.plan("dev", 1, 1, "v1.37.0", "kubeadm"), "abcdef.0123456789abcdef", "key"))
+    nearly_full = dict.fromkeys(("nodefs.available", "nodefs.inodesFree", "imagefs.available"), eviction.Signal(1, 1000))
+    for configuration in (documents.load(text).by_kind["KubeletConfiguration"], hard_way_files.kubelet_configuration(by_hand, by_hand.machines[0])):
+        thresholds = eviction.parse_thresholds(configuration["evictionHard"], {}, {}, {})
+        assert eviction.thresholds_met(thresholds, nearly_full) == []
+        assert configuration["imageGCHighThresholdPercent"] == 100
+        assert [one.signal for one in eviction.thresholds_met(thresholds, {"memory.available": eviction.Signal(1, 1 << 30)})] == ["memory.available"]
+    assert eviction.thresholds_met(eviction.parse_thresholds(eviction.HARD_DEFAULTS, {}, {}, {}), nearly_full)
+
+
+def test_the_policy_records_what_is_changed_and_never_what_is_in_it() -> None:
+    ann = UserInfo("ann")
+    assert UNKNOWN == []
+    assert POLICY.evaluate(AuthzAttributes(ann, "create", "", "v1", "secrets")).level is Level.METADATA
+    assert POLICY.evaluate(AuthzAttributes(ann, "watch", "", "v1", "pods")).level is Level.METADATA
+    assert POLICY.evaluate(AuthzAttributes(ann, "get", "", "v1", "secrets")).level is Level.NONE
+    assert POLICY.evaluate(AuthzAttributes(ann, "update", "coordination.k8s.io", "v1", "leases")).level is Level.NONE

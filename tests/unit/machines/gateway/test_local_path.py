@@ -1,0 +1,172 @@
+"""The default storage: what a claim gets, what goes with it, and that nothing on the host is touched but a machine's own folders."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kubette.machines import spec
+from kubette.machines.gateway.local_path import folders, plan
+
+Object = dict[str, Any]
+
+CLASS: Object = {
+    "metadata": {"name": "standard"},
+    "provisioner": plan.PROVISIONER,
+    "reclaimPolicy": "Delete",
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
+NODE: Object = {
+    "metadata": {"name": "node01", "labels": {"kubernetes.io/hostname": "node01"}},
+    "status": {"addresses": [{"type": "InternalIP", "address": "192.168.56.12"}]},
+}
+
+
+def claim(size: str = "1Gi", annotations: dict[str, str] | None = None, **more: Any) -> Object:
+    marks = {"volume.kubernetes.io/storage-provisioner": plan.PROVISIONER, "volume.kubernetes.io/selected-node": "node01", **(annotations or {})}
+    metadata = {"name": "data", "namespace": "shop", "uid": "1234", "annotations": marks}
+    return {"metadata": metadata, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}, **more}}
+
+
+def with_parameters(**parameters: str) -> Object:
+    return {**CLASS, "parameters": parameters}
+
+
+def released(volume: Object) -> Object:
+    return {**volume, "status": {"phase": "Released"}}
+
+
+def test_a_claim_is_served_when_the_scheduler_has_chosen_a_node() -> None:
+    wanted = claim()
+    assert plan.is_ours(wanted)
+    assert plan.is_due(wanted, CLASS)
+    wanted["metadata"]["annotations"].pop("volume.kubernetes.io/selected-node")
+    assert not plan.is_due(wanted, CLASS)
+    assert plan.is_due(wanted, {**CLASS, "volumeBindingMode": "Immediate"})
+    assert not plan.is_ours(claim(volumeName="mine"))
+
+
+def test_the_volume_is_a_folder_on_the_node_and_says_so() -> None:
+    volume = plan.volume_for(claim(), CLASS, NODE)
+    assert volume["metadata"]["name"] == "pvc-1234"
+    assert volume["spec"]["hostPath"] == {"path": "/var/local-path-provisioner/pvc-1234_shop_data", "type": "DirectoryOrCreate"}
+    assert volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"][0]["values"] == ["node01"]
+    assert volume["spec"]["claimRef"]["uid"] == "1234"
+    assert plan.folder_of(volume) == ("node01", ("pvc-1234_shop_data",))
+    local = plan.volume_for(claim(annotations={"volumeType": "local"}), CLASS, NODE)
+    assert local["spec"]["local"] == {"path": "/var/local-path-provisioner/pvc-1234_shop_data"}
+
+
+def test_a_class_can_name_the_folder() -> None:
+    pattern = "{{ .PVC.Namespace }}/{{ .PVC.Name }}/{{.PVName}}"
+    assert plan.path_of(claim(), with_parameters(pathPattern=pattern)) == f"{plan.BASE}/shop/data/pvc-1234"
+
+
+@pytest.mark.parametrize(
+    ("wanted", "storage_class", "node", "why"),
+    [
+        (claim(accessModes=["ReadWriteMany"]), CLASS, NODE, "NodePath only supports ReadWriteOnce and ReadWriteOncePod"),
+        (claim(volumeMode="Block"), CLASS, NODE, "does not support block volume provisioning"),
+        (claim(dataSource={"kind": "VolumeSnapshot", "name": "monday"}), CLASS, NODE, 'cannot fill a volume from VolumeSnapshot "monday"'),
+        (claim(), {**CLASS, "mountOptions": ["noatime"]}, NODE, "Mount options are not supported by the provisioner"),
+        (claim(), CLASS, None, "configuration error, no node was specified"),
+        (claim(), with_parameters(nodePath="/data"), NODE, "config doesn't contain path /data on node node01"),
+        (claim(), with_parameters(pathPattern="{{ .PVC.Name }}"), NODE, "pathPattern must start with"),
+        (claim(), with_parameters(pathPattern="{{ .PVC.Namespace }}/{{ .PVC.Name }}/../../x"), NODE, "contains invalid references"),
+        (claim(), with_parameters(pathPattern="{{ .Nobody }}"), NODE, "has not all that it names"),
+        (claim(annotations={"volumeType": "nfs"}), CLASS, NODE, '"nfs" is not a recognised volume type'),
+    ],
+)
+def test_what_cannot_be_provided_is_said(wanted: Object, storage_class: Object, node: Object | None, why: str) -> None:
+    with pytest.raises(plan.Refused, match=why.replace("(", r"\(")):
+        plan.volume_for(wanted, storage_class, node)
+
+
+def test_a_folder_goes_only_when_its_claim_has_gone_and_the_class_says_delete() -> None:
+    volume = plan.volume_for(claim(), CLASS, NODE)
+    assert not plan.is_to_go({**volume, "status": {"phase": "Bound"}})
+    assert plan.is_to_go(released(volume))
+    assert not plan.is_to_go(released(plan.volume_for(claim(), {**CLASS, "reclaimPolicy": "Retain"}, NODE)))
+    foreign = released(volume)
+    assert not plan.is_to_go({**foreign, "metadata": {**foreign["metadata"], "annotations": {}}})
+
+
+def test_a_volume_that_is_deleted_before_its_claim_still_takes_its_folder_along() -> None:
+    volume = plan.volume_for(claim(), CLASS, NODE)
+    volume["metadata"] |= {"deletionTimestamp": "2030-01-01T00:00:00Z", "finalizers": ["kubernetes.io/pv-protection", plan.FINALIZER]}
+    assert not plan.is_to_go({**volume, "status": {"phase": "Bound"}})
+    assert plan.is_to_go(released(volume))
+    volume["metadata"]["finalizers"] = []
+    assert not plan.is_to_go(released(volume))
+
+
+def test_a_volume_is_held_as_long_as_its_policy_is_delete() -> None:
+    volume = {**plan.volume_for(claim(), CLASS, NODE), "status": {"phase": "Bound"}}
+    assert plan.finalizers(volume) == [plan.FINALIZER]
+    volume["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
+    assert plan.finalizers(volume) == []
+    volume["metadata"]["finalizers"] = []
+    volume["spec"]["persistentVolumeReclaimPolicy"] = "Delete"
+    assert plan.finalizers(volume) == [plan.FINALIZER]
+
+
+@pytest.mark.parametrize("path", ["/etc", "/var/local-path-provisioner", "/var/local-path-provisioner/", "/var/local-path-provisioner/../log"])
+def test_a_volume_that_somebody_pointed_elsewhere_is_not_emptied(path: str) -> None:
+    volume = plan.volume_for(claim(), CLASS, NODE)
+    volume["spec"]["hostPath"]["path"] = path
+    with pytest.raises(plan.Refused, match="is not below"):
+        plan.folder_of(volume)
+
+
+def test_a_node_is_found_under_another_name_by_its_address() -> None:
+    machines = spec.plan("kubette", 1, 2, "v1.37.0").machines
+    found = plan.machine_of({**NODE, "metadata": {"name": "renamed"}}, "renamed", machines)
+    assert found is not None
+    assert found.name == "node01"
+    assert plan.machine_of(None, "node02", machines) == machines[2]
+    assert plan.machine_of(None, "gone", machines) is None
+
+
+def test_a_claim_that_asks_for_more_gets_it() -> None:
+    volume = plan.volume_for(claim(), CLASS, NODE)
+    bound = {**claim("2Gi"), "status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}}
+    assert plan.wants_more(bound, volume)
+    meanwhile = plan.growing(bound, "2030-01-01T00:00:00Z")
+    assert [one["type"] for one in meanwhile["conditions"]] == ["Resizing"]
+    assert meanwhile["allocatedResourceStatuses"] == {"storage": "ControllerResizeInProgress"}
+    after = plan.grown({**bound, "status": meanwhile})
+    assert after == {"phase": "Bound", "capacity": {"storage": "2Gi"}, "allocatedResources": {"storage": "2Gi"}}
+    assert not plan.wants_more({**bound, "status": after}, volume)
+    assert not plan.wants_more(bound, None)
+
+
+def test_folders_are_made_open_and_removed_whole(tmp_path: Path) -> None:
+    folders.make(tmp_path, plan.BASE, ("shop", "data"))
+    made = tmp_path / "var/local-path-provisioner/shop/data"
+    assert made.stat().st_mode & 0o777 == 0o777
+    (made / "rows").write_text("1")
+    folders.make(tmp_path, plan.BASE, ("shop", "data"))
+    assert (made / "rows").exists()
+    folders.remove(tmp_path, plan.BASE, ("shop", "data"))
+    assert not made.exists()
+    folders.remove(tmp_path, plan.BASE, ("shop", "data"))
+
+
+@pytest.mark.parametrize("link", ["var", "var/local-path-provisioner", "var/local-path-provisioner/data"])
+def test_a_link_in_a_machine_leads_nowhere(tmp_path: Path, link: str) -> None:
+    root, host = tmp_path / "machine", tmp_path / "host"
+    for folder in (root, host):
+        (folder / "var/local-path-provisioner/data").mkdir(parents=True)
+    precious = host / "var/local-path-provisioner/data/precious"
+    precious.write_text("")
+    target = root / link
+    while target.exists():
+        for path in sorted(target.rglob("*"), reverse=True):
+            path.rmdir()
+        target.rmdir()
+    target.symlink_to(host / link)
+    with pytest.raises(OSError, match="Not a directory|symbolic link"):
+        folders.make(root, plan.BASE, ("data", "more") if link.endswith("data") else ("data",))
+    with pytest.raises(OSError, match="Not a directory|symbolic link"):
+        folders.remove(root, plan.BASE, ("data",))
+    assert precious.exists()
