@@ -8,16 +8,16 @@ import contextlib
 import itertools
 import socket
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 from kubette.api import releases
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, secure_port
 from kubette.client.leader_election import Config, LeaderElector, LeadershipLost, new_identity
+from kubette.client.options import ElectedOptions, LeaderElectionOptions, ServingOptions
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.component_base import health, logs, metrics, process_metrics, version
+from kubette.component_base import health, logs, metrics, option, process_metrics, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
@@ -31,34 +31,18 @@ _SKEW_RETRIES = Backoff(base_s=1.0, cap_s=30.0)
 
 
 def add_serving_flags(flags: FlagSet, port: int) -> None:
-    """The secure port's flags (apiserver's SecureServing and delegating options)."""
-    flags.string("bind-address", "0.0.0.0", "The IP address on which to listen for the --secure-port port.")
-    flags.int("secure-port", port, "The port on which to serve HTTPS with authentication and authorization. If 0, don't serve HTTPS at all.")
-    flags.string("tls-cert-file", help="File containing the default x509 certificate for HTTPS. If not given, a self-signed certificate is made.")
-    flags.string("tls-private-key-file", help="File containing the default x509 private key matching --tls-cert-file.")
-    flags.string("client-ca-file", help="If set, a client certificate signed by one of these authorities is an identity.")
-    flags.string("requestheader-client-ca-file", help="Root certificate bundle of front proxies whose requests name the user in headers.")
-    flags.strings("requestheader-allowed-names", [], "Common names of client certificates that may name the user in headers; empty allows any.")
-    flags.strings("requestheader-username-headers", ["x-remote-user"], "Request headers to inspect for usernames.")
-    flags.strings("requestheader-group-headers", ["x-remote-group"], "Request headers to inspect for groups.")
-    flags.string("authentication-kubeconfig", help="kubeconfig of an account that may create tokenreviews.authentication.k8s.io.")
-    flags.bool("authentication-skip-lookup", help="If false, the authorities that no flag names are looked up in the cluster.")
-    flags.string("authorization-kubeconfig", help="kubeconfig of an account that may create subjectaccessreviews.authorization.k8s.io.")
-    flags.strings("authorization-always-allow-paths", ["/healthz", "/readyz", "/livez"], "HTTP paths to skip during authorization.")
+    """Add the flags of the secure port to a flag set that has no class of options."""
+    option.add_all(flags, ServingOptions)
+    flags.set_default("secure-port", port)
 
 
 def add_leader_election_flags(flags: FlagSet, name: str) -> None:
-    """component-base's LeaderElectionConfiguration."""
-    flags.bool("leader-elect", True, "Start a leader election client and gain leadership before executing the main loop.")
-    flags.duration("leader-elect-lease-duration", 15.0, "How long non-leader candidates wait after the last renewal they observed.")
-    flags.duration("leader-elect-renew-deadline", 10.0, "How long the leader tries to renew before it stops leading.")
-    flags.duration("leader-elect-retry-period", 2.0, "How long clients wait between tries of acquisition and renewal.")
-    flags.string("leader-elect-resource-lock", "leases", "The type of resource object that is used for locking. Only 'leases' is supported.")
-    flags.string("leader-elect-resource-name", name, "The name of the lease.")
-    flags.string("leader-elect-resource-namespace", "kube-system", "The namespace of the lease.")
+    """Add the flags of leader election to a flag set that has no class of options."""
+    option.add_all(flags, LeaderElectionOptions)
+    flags.set_default("leader-elect-resource-name", name)
 
 
-async def serve(options: Any, name: str, work: Work) -> None:
+async def serve(options: ElectedOptions, name: str, work: Work) -> None:
     """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled. Raises StartupError."""
     client_config = _load(options.kubeconfig, options.master)
     registry = metrics.Registry()
@@ -116,7 +100,7 @@ def _load(path: str, master: str) -> kubeconfig.ClientConfig:
         raise StartupError(str(error)) from error
 
 
-def _elector(client: Client, options: Any) -> LeaderElector | None:
+def _elector(client: Client, options: ElectedOptions) -> LeaderElector | None:
     if not options.leader_elect:
         return None
     if options.leader_elect_resource_lock != "leases":

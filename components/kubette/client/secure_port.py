@@ -4,12 +4,12 @@ import contextlib
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
 from aiohttp import web
 
 from kubette.client.client_certificates import ClientCertificates, RequestHeader
 from kubette.client.delegated_auth import DelegatedAuth
+from kubette.client.options import ServingOptions
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, metrics, tls, version
 from kubette.component_base.run import StartupError
@@ -37,7 +37,9 @@ def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[st
 
 
 @contextlib.asynccontextmanager
-async def serving(options: Any, registry: metrics.Registry, checks: dict[str, health.Check], reviewer: Client | None) -> AsyncIterator[None]:
+async def serving(
+    options: ServingOptions, registry: metrics.Registry, checks: dict[str, health.Check], reviewer: Client | None
+) -> AsyncIterator[None]:
     """Listen while the block runs; port 0 means not at all."""
     if options.secure_port == 0:
         yield
@@ -50,8 +52,8 @@ async def serving(options: Any, registry: metrics.Registry, checks: dict[str, he
         yield
 
 
-def client_certificates(options: Any) -> ClientCertificates:
-    """As the flags of `elected.add_serving_flags` say. Raises StartupError."""
+def client_certificates(options: ServingOptions) -> ClientCertificates:
+    """Return the client CAs that the flags name. Raises StartupError."""
     proxy = None
     if options.requestheader_client_ca_file:
         proxy = RequestHeader(
@@ -63,7 +65,7 @@ def client_certificates(options: Any) -> ClientCertificates:
     return ClientCertificates(lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy)
 
 
-def _context(options: Any) -> ssl.SSLContext:
+def _context(options: ServingOptions) -> ssl.SSLContext:
     if options.tls_cert_file:
         return tls.server_context(options.tls_cert_file, options.tls_private_key_file)
     from kubette.component_base import self_signed

@@ -4,15 +4,12 @@ import sys
 from collections.abc import Sequence
 
 from kubette.cluster_dns import app
-from kubette.component_base import run
+from kubette.component_base import option, run
 from kubette.component_base.flags import FlagSet
 
 
 def flag_set() -> FlagSet:
-    flags = FlagSet("coredns", "CoreDNS serves the names of the cluster.", single_dash=True)
-    flags.string("conf", "Corefile", "Corefile to load")
-    flags.string("dns.port", "", "Default port, when the Corefile names none")
-    return flags
+    return option.flag_set(app.CommandLine, "coredns", "CoreDNS serves the names of the cluster.", single_dash=True)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -21,7 +21,7 @@ from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Resolver
 from kubette.cluster_dns.zone import Object, Options, Zone
-from kubette.component_base import config_file, http_server, logs
+from kubette.component_base import config_file, flags, http_server, logs, option
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
@@ -34,13 +34,24 @@ log = logs.logger(__name__)
 _RELOAD_S = 30.0  # the plugin's default interval
 
 
-async def serve(options: Any) -> None:
+def _add_port(flag_set: flags.FlagSet, name: str) -> None:
+    flag_set.string("dns.port", "", "Default port, when the Corefile names none")
+
+
+class CommandLine(flags.Options):
+    """The command line of coredns."""
+
+    conf: str = option.string("Corefile", "Corefile to load")
+    dns_port: str = option.added_by(_add_port)  # its name has a dot
+
+
+async def serve(options: CommandLine) -> None:
     """The whole life of the process; with the plugin reload a changed Corefile begins a new one."""
     while True:
         await _serve_corefile(options)
 
 
-async def _serve_corefile(options: Any) -> None:
+async def _serve_corefile(options: CommandLine) -> None:
     """Serve until the Corefile changes."""
     block = _read(options.conf)
     port = int(options.dns_port or block.port)
@@ -51,8 +62,8 @@ async def _serve_corefile(options: Any) -> None:
     except CorefileError as error:
         raise StartupError(str(error)) from error
     for directive in block.directives.values():
-        for option in plugin_options.without_effect(directive):
-            log.warning("Option in the Corefile has no effect", plugin=directive.name, option=option)
+        for unused in plugin_options.without_effect(directive):
+            log.warning("Option in the Corefile has no effect", plugin=directive.name, option=unused)
     async with contextlib.AsyncExitStack() as stack:
         scope = await stack.enter_async_context(Scope())
         informers = await _informers(stack, plugin, block.directives.get("kubernetes"))

@@ -4,11 +4,12 @@
 pflag's words. Values are checked once, here: what `parse` returns needs no further validation of form.
 """
 
+import copy
 import re
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 
 class FlagError(Exception):
@@ -136,15 +137,19 @@ class Flag:
 
 
 class Options:
-    """The parsed values, one attribute a flag (dashes become underscores), plus `args` and what was `changed`."""
+    """The parsed values: one attribute for each flag, with underscores for dashes.
+
+    Each program has a subclass that gives these attributes their types (see `option`). `args` holds the arguments that
+    are not flags, and `changed` holds the names of the flags that were given.
+    """
 
     def __init__(self) -> None:
         self.args: list[str] = []
         self.changed: set[str] = set()
         self.warnings: list[str] = []
 
-    def __getattr__(self, name: str) -> Any:  # only reached when the attribute is missing
-        raise AttributeError(f"no flag {name}")
+
+OptionsT = TypeVar("OptionsT", bound=Options)
 
 
 @dataclass(slots=True)
@@ -157,6 +162,7 @@ class FlagSet:
     single_dash: bool = False  # Go's own flag package (etcd) takes -name as well as --name
     flags: dict[str, Flag] = field(default_factory=dict)
     withheld: list[Flag] = field(default_factory=list)  # they have their defaults and cannot be given
+    options_type: type[Options] = Options  # what `parse` returns
 
     def keep(self, names: Collection[str]) -> None:
         """Of the flags so far only these can be given."""
@@ -202,6 +208,10 @@ class FlagSet:
         """As `mapping`, where `key` alone will do."""
         self._add(Flag(name, "mapStringString", {}, help, partial(_parse_map, are_values_optional=True), appends=True))
 
+    def set_default(self, name: str, default: object) -> None:
+        """Give a flag that several programs share this program's default."""
+        self.flags[name].default = default
+
     def deprecate(self, name: str, message: str) -> None:
         """Using the flag prints pflag's deprecation line."""
         self.flags[name].deprecated = message
@@ -218,10 +228,13 @@ class FlagSet:
 
     def parse(self, argv: Sequence[str]) -> Any:
         """Parse the arguments (without the program's name) into Options. Raises FlagError, HelpRequested, VersionRequested."""
-        options = Options()
+        return self.parse_as(self.options_type, argv)
+
+    def parse_as(self, options_type: type[OptionsT], argv: Sequence[str]) -> OptionsT:
+        """Parse like `parse`, into an instance of the given class."""
+        options = options_type()
         for flag in (*self.flags.values(), *self.withheld):
-            default = flag.default
-            setattr(options, flag.dest, list(default) if isinstance(default, list) else dict(default) if isinstance(default, dict) else default)
+            setattr(options, flag.dest, copy.copy(flag.default))
         rest = list(argv)
         while rest:
             word = rest.pop(0)

@@ -45,7 +45,7 @@ def collect_seldom() -> None:
 def run(
     flag_set: flags.FlagSet,
     argv: Sequence[str] | None,
-    serve: Callable[[Any], Awaitable[None]],
+    serve: Callable[[flags.OptionsT], Awaitable[None]],
     version_line: str = "",
     stopped: Callable[[signal.Signals], None] = lambda which: None,
 ) -> int:
@@ -90,7 +90,7 @@ def run_loop(work: Any) -> Any:
         return runner.run(work)
 
 
-async def _serve_until_signal(serve: Callable[[Any], Awaitable[None]], options: Any) -> signal.Signals | None:
+async def _serve_until_signal(serve: Callable[[flags.OptionsT], Awaitable[None]], options: flags.OptionsT) -> signal.Signals | None:
     """The signal, if that was the end of it."""
     task = asyncio.current_task()
     assert task is not None

@@ -4,19 +4,23 @@ import os
 import signal
 import sys
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.component_base import config_file, flags, run
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError
 from kubette.etcd import version
 from kubette.etcd.options import config, config_sources, flag_table, flag_usage
+from kubette.etcd.options.flag_table import Options
+
+if TYPE_CHECKING:
+    from kubette.component_base.logs import Logger
 
 FLAGS = flag_table.flag_set()
 USAGE_CODE = 2  # Go's, for a command line that cannot be read
 
 
-async def _serve(options: Any) -> None:
+async def _serve(options: Options) -> None:
     from kubette.component_base import logs
     from kubette.etcd import app, zap_log
 
@@ -35,7 +39,7 @@ async def _serve(options: Any) -> None:
     await app.serve(checked, version.server_version(dict(os.environ)))
 
 
-def _completed(options: Any, log: Any) -> Any:
+def _completed(options: Options, log: "Logger") -> Options:
     """The options with what the environment or a configuration file says. Raises FlagError."""
     path = options.config_file or os.environ.get(config_sources.variable("config-file"), "")
     if not path:

@@ -12,6 +12,7 @@ from kubette.etcdctl.connection import RpcFailure
 from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import bad_args
 from kubette.etcdctl.keys import encoded
+from kubette.etcdctl.options import Options
 
 _NO_ROOT_ROLE = "etcdserver: root user does not have root role"
 _PERMISSIONS = {"read": auth_pb2.Permission.READ, "write": auth_pb2.Permission.WRITE, "readwrite": auth_pb2.Permission.READWRITE}
@@ -176,7 +177,7 @@ def _revoke_permission(context: Context) -> None:
     context.show("RoleRevokePermission", answer, role=args[0], key=args[1], range_end=range_end)
 
 
-def _range(options: Any, args: list[str]) -> tuple[str, str]:
+def _range(options: Options, args: list[str]) -> tuple[str, str]:
     """Key and range_end of a permission. The empty key stands for the least one, since a permission is an interval."""
     if not args[0]:
         if options.prefix and options.from_key:

@@ -145,7 +145,7 @@ def _clean_up(context: Context, prefix: bytes) -> None:
 
 def _perf(context: Context) -> None:
     rate, clients = _load(context, _PERF)
-    prefix = encoded(context.options.prefix)
+    prefix = encoded(str(context.options.prefix))
     _refuse_used(context, prefix)
     interrupted = _interruption()
     turns = itertools.takewhile(lambda _: not interrupted.is_set(), _at_rate(rate, _PERF_S, _bar))
@@ -182,7 +182,7 @@ def _no_errors(report: _Report) -> bool:
 
 def _datascale(context: Context) -> None:
     limit, clients = _load(context, _DATASCALE)
-    prefix = encoded(context.options.prefix)
+    prefix = encoded(str(context.options.prefix))
     _refuse_used(context, prefix)
     before = _resident_bytes(context, "before")
     print(f"Start data scale check for work load [{limit} key-value pairs, {_PAIR_BYTES} bytes per key-value, {clients} concurrent clients].")

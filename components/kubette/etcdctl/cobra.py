@@ -9,6 +9,7 @@ from typing import Any
 
 from kubette.component_base.flags import Flag, FlagError, FlagSet, HelpRequested, VersionRequested, format_duration
 from kubette.etcdctl import golang
+from kubette.etcdctl.options import Options
 
 Flags = Callable[[FlagSet], None]
 
@@ -44,7 +45,7 @@ class Invocation:
     """What a command's function gets: parsed flags as attributes of `options`, the other words as `args`."""
 
     command: Command
-    options: Any
+    options: Options
     args: list[str]
     words: list[str]  # as typed, without the command's name
 
@@ -82,7 +83,7 @@ class Program:
         command = path[-1]
         flags = self.flags(path)
         try:
-            options = flags.parse(rest)
+            options = flags.parse_as(Options, rest)
         except HelpRequested:
             raise ShowHelp(self.usage(path)) from None
         except VersionRequested:

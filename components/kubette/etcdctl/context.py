@@ -13,6 +13,7 @@ from kubette.etcdctl import printers
 from kubette.etcdctl.cobra import Invocation
 from kubette.etcdctl.connection import Connection, Settings
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
+from kubette.etcdctl.options import Options
 from kubette.etcdctl.printers import Answer, Style
 
 ENVIRONMENT_PREFIX = "ETCDCTL_"
@@ -46,7 +47,7 @@ def global_flags(flags: FlagSet) -> None:
     flags.string("discovery-srv-name", "", "service name to query when using DNS discovery")
 
 
-def apply_environment(flags: FlagSet, options: Any, environment: Mapping[str, str]) -> None:
+def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str, str]) -> None:
     """`ETCDCTL_CACERT` and so on stand in for flags that were not given. Both at once are refused, as upstream does."""
     for flag in flags.flags.values():
         name = ENVIRONMENT_PREFIX + flag.name.upper().replace("-", "_")
@@ -92,7 +93,7 @@ class Context:
         return self.invocation.args
 
     @property
-    def options(self) -> Any:
+    def options(self) -> Options:
         return self.invocation.options
 
     # Printing
@@ -166,7 +167,7 @@ class Context:
         return settings
 
 
-def _endpoints(options: Any) -> tuple[str, ...]:
+def _endpoints(options: Options) -> tuple[str, ...]:
     if options.discovery_srv:
         from kubette.etcdctl import discovery
 

@@ -3,7 +3,6 @@
 import sys
 import time
 from dataclasses import replace
-from typing import Any
 
 from kubette.component_base.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
@@ -11,6 +10,7 @@ from kubette.etcdctl import golang, printers, versions
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
+from kubette.etcdctl.options import Options
 
 _ORDERS = {"": pb.RangeRequest.NONE, "ASCEND": pb.RangeRequest.ASCEND, "DESCEND": pb.RangeRequest.DESCEND}
 _TARGETS = {
@@ -37,12 +37,12 @@ def encoded(text: str) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
 
-def _both_or_none(options: Any) -> None:
+def _both_or_none(options: Options) -> None:
     if options.prefix and options.from_key:
         raise bad_args("`--prefix` and `--from-key` cannot be set at the same time, choose one")
 
 
-def _key_range(options: Any, args: list[str]) -> tuple[bytes, bytes]:
+def _key_range(options: Options, args: list[str]) -> tuple[bytes, bytes]:
     """Key and range_end of get and del."""
     key = encoded(args[0])
     if len(args) > 1:
@@ -64,7 +64,7 @@ def put_flags(flags: FlagSet) -> None:
     flags.bool("ignore-lease", False, "updates the key using its current lease")
 
 
-def put_request(options: Any, args: list[str]) -> pb.PutRequest:
+def put_request(options: Options, args: list[str]) -> pb.PutRequest:
     needs = "put command needs 1 argument and input from stdin or 2 arguments"
     if not args:
         raise bad_args(needs)
@@ -113,7 +113,7 @@ def get_flags(flags: FlagSet) -> None:
             flags.int(name, 0, text)
 
 
-def get_request(options: Any, args: list[str]) -> pb.RangeRequest:
+def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
     if not args:
         raise bad_args("get command needs one argument as key and an optional argument as range_end")
     _both_or_none(options)
@@ -169,7 +169,7 @@ def del_flags(flags: FlagSet) -> None:
         flags.bool("range", False, "delete range of keys")
 
 
-def del_request(options: Any, args: list[str]) -> pb.DeleteRangeRequest:
+def del_request(options: Options, args: list[str]) -> pb.DeleteRangeRequest:
     if len(args) not in (1, 2):
         raise bad_args("del command needs one argument as key and an optional argument as range_end")
     _both_or_none(options)

@@ -75,8 +75,9 @@ def _make_mirror(context: Context) -> None:
     options = context.options
     if options.no_dest_prefix and options.dest_prefix:
         raise bad_args("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
-    target_prefix = "" if options.no_dest_prefix else options.dest_prefix or options.prefix
-    mirror = _Mirror(context.connect(), Connection(_destination(context)), encoded(options.prefix), encoded(target_prefix))
+    prefix = str(options.prefix)
+    target_prefix = "" if options.no_dest_prefix else options.dest_prefix or prefix
+    mirror = _Mirror(context.connect(), Connection(_destination(context)), encoded(prefix), encoded(target_prefix))
     mirror.max_operations = getattr(options, "max_txn_ops", 0) or mirror.max_operations
     threading.Thread(target=_tell, args=(mirror,), daemon=True).start()
     first = getattr(options, "rev", 0)

@@ -11,6 +11,7 @@ from kubette.etcdctl import golang, keys
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
+from kubette.etcdctl.options import Options
 
 _RESULTS = {"=": pb.Compare.EQUAL, "!=": pb.Compare.NOT_EQUAL, ">": pb.Compare.GREATER, "<": pb.Compare.LESS}
 _NUMBERS = {
@@ -65,7 +66,7 @@ def parse_request(line: str) -> pb.RequestOp:
     flags = FlagSet(words[0], positional=True)
     found(flags)
     try:
-        options = flags.parse(words[1:])
+        options = flags.parse_as(Options, words[1:])
     except FlagError:
         raise _invalid(f"invalid txn request: {line}") from None
     if words[0] == "put":

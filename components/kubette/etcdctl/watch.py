@@ -5,7 +5,6 @@ import sys
 import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.etcd_api import kv_pb2
@@ -16,6 +15,7 @@ from kubette.etcdctl.connection import RpcFailure
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.keys import encoded
+from kubette.etcdctl.options import Options
 from kubette.etcdctl.watches import Watches
 
 _BAD_NUMBER = "bad number of arguments"
@@ -38,7 +38,7 @@ def _flags(flags: FlagSet) -> None:
         flags.bool("progress-notify", False, "get periodic watch progress notification from server")
 
 
-def wanted(options: Any, words: Sequence[str], args: Sequence[str], env_key: str, env_range: str) -> Wanted:
+def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key: str, env_range: str) -> Wanted:
     """What the words after `watch` ask for. `words` are as typed (with `--`), `args` those that are no flags. Raises CommandError."""
     command: tuple[str, ...] = ()
     keys = list(args)
@@ -196,7 +196,7 @@ def _line(words: list[str], env_key: str, env_range: str) -> Wanted:
     flags = FlagSet("watch", positional=True)
     _flags(flags)
     try:
-        options = flags.parse(words)
+        options = flags.parse_as(Options, words)
     except FlagError as error:
         raise bad_args(str(error)) from None
     return wanted(options, words, options.args, env_key, env_range)

@@ -2,7 +2,6 @@
 
 import random
 from collections.abc import Callable, Collection, Sequence
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
@@ -42,6 +41,7 @@ from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
 from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -69,7 +69,7 @@ def build(
     writer: Writer,
     authorizer: Authorizer,
     rbac: Rbac | None,
-    options: Any,
+    options: Options,
     features: FeatureGates,
     release_minor: int,
     registry: Registry,

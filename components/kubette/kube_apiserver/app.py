@@ -47,6 +47,7 @@ from kubette.kube_apiserver.flow_control import controller as flow_controller
 from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.healthz import Check, Health
 from kubette.kube_apiserver.non_resources import NonResources
+from kubette.kube_apiserver.options import Options
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.server import Server
 from kubette.kube_apiserver.storage.feed import Feed
@@ -65,7 +66,7 @@ ETCD_CHECK_TIMEOUT_S = 2.0  # upstream's --etcd-healthcheck-timeout
 ETCD_START_TIMEOUT_S = 20.0
 
 
-async def serve(options: Any) -> None:
+async def serve(options: Options) -> None:
     """Run until cancelled."""
     await App(config.load(options)).run()
 

@@ -15,6 +15,7 @@ from kubette.kube_apiserver.auth.node import NodeAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.options import Options
 
 log = logs.logger(__name__)
 
@@ -75,7 +76,7 @@ class UnionAuthorizer:
         return Decision(NO_OPINION.verdict, ", ".join(reasons)) if reasons else NO_OPINION
 
 
-def build(options: Any, lister: Lister, lifetimes: Histogram | None = None) -> Identity:
+def build(options: Options, lister: Lister, lifetimes: Histogram | None = None) -> Identity:
     """`lifetimes` is told how long each client's certificate still holds. Raises StartupError."""
     known: list[Authenticator] = []
     if options.requestheader_client_ca_file:

@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 import importlib
 from collections.abc import Callable, Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
 from kubette.client import elected
 from kubette.client.informer import InformerFactory
@@ -13,6 +13,7 @@ from kubette.component_base import logs, metrics
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_controller_manager import config, controllers
 from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
@@ -29,7 +30,7 @@ class Runnable(Protocol):
     async def run(self) -> None: ...
 
 
-async def serve(options: Any) -> None:
+async def serve(options: Options) -> None:
     """The whole life of the process."""
     chosen = config.validate(options)
     for entry in chosen:
@@ -42,7 +43,7 @@ async def serve(options: Any) -> None:
 
 
 async def run_controllers(
-    options: Any, chosen: Sequence[controllers.Entry], client: Client, registry: metrics.Registry, features: FeatureGates
+    options: Options, chosen: Sequence[controllers.Entry], client: Client, registry: metrics.Registry, features: FeatureGates
 ) -> None:
     """Start all controllers side by side on shared informers, until cancelled or one of them fails."""
     async with contextlib.AsyncExitStack() as stack:
@@ -63,7 +64,7 @@ def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:
     return maker
 
 
-async def _clients(stack: contextlib.AsyncExitStack, options: Any, client: Client) -> Callable[[str], Client]:
+async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: Client) -> Callable[[str], Client]:
     """How a controller gets its client: with a service account of its own, or with ours."""
     if not options.use_service_account_credentials:
         return lambda account: client

@@ -14,6 +14,7 @@ from kubette.client.rest import Client
 from kubette.client.store import IndexFunction
 from kubette.component_base import metrics
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.served_kinds import ServedKinds
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
@@ -23,7 +24,7 @@ from kubette.stdx.tasks import Scope
 class Context:
     """One for the process. `client_of` answers the client of a controller's service account, `root` is the process's own."""
 
-    options: Any
+    options: Options
     root: Client
     informers: InformerFactory
     client_of: Callable[[str], Client]

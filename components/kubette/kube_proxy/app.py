@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import json
-from typing import Any
 
 from aiohttp import web
 
@@ -31,7 +30,7 @@ log = logs.logger(__name__)
 PORT_RETRY_S = 5.0
 
 
-async def serve(options: Any) -> None:
+async def serve(options: config.Options) -> None:
     """The whole life of the process."""
     settings = config.load(options)
     registry = metrics.Registry()

@@ -5,7 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.component_base import config_file, feature_gates, logs, version
+from kubette.component_base import config_file, logs, option, version
+from kubette.component_base.common_options import ComponentOptions
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
@@ -65,28 +66,31 @@ class Config:
     conntrack_timeouts_s: Mapping[str, float] = field(default_factory=dict)
 
 
+class Options(ComponentOptions):
+    """The command line of kube-proxy. The flags of `conntrack.TIMEOUTS` are added and read through that table."""
+
+    config: str = option.string(help="The path to the configuration file.")
+    kubeconfig: str = option.string(help="Path to kubeconfig file with authorization information.")
+    hostname_override: str = option.string(help="If non-empty, will be used as the name of the Node that kube-proxy is running on.")
+    proxy_mode: str = option.string(help="Which proxy mode to use: 'iptables', 'nftables' or 'userspace'; the first where it works.")
+    cluster_cidr: str = option.string(help="The CIDR range of the pods in the cluster.")
+    healthz_bind_address: str = option.string("0.0.0.0:10256", "The IP address and port for the health check server to serve on.")
+    metrics_bind_address: str = option.string("127.0.0.1:10249", "The IP address and port for the metrics server to serve on.")
+    nodeport_addresses: list[str] = option.strings([], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all.")
+    masquerade_all: bool = option.boolean(help="SNAT all traffic sent via Service cluster IPs.")
+    iptables_min_sync_period: float = option.duration(1.0, "The minimum period between iptables rule resyncs.")
+    iptables_sync_period: float = option.duration(30.0, "How often a failed or waiting sync is reported as unhealthy (twice this).")
+    cleanup: bool = option.boolean(help="If true cleanup iptables rules and exit.")
+
+
 def flag_set() -> FlagSet:
-    flags = FlagSet("kube-proxy", "The Kubernetes network proxy runs on each node.")
-    flags.string("config", help="The path to the configuration file.")
-    flags.string("kubeconfig", help="Path to kubeconfig file with authorization information.")
-    flags.string("hostname-override", help="If non-empty, will be used as the name of the Node that kube-proxy is running on.")
-    flags.string("proxy-mode", help="Which proxy mode to use: 'iptables', 'nftables' or 'userspace'; the first where it works.")
-    flags.string("cluster-cidr", help="The CIDR range of the pods in the cluster.")
-    flags.string("healthz-bind-address", "0.0.0.0:10256", "The IP address and port for the health check server to serve on.")
-    flags.string("metrics-bind-address", "127.0.0.1:10249", "The IP address and port for the metrics server to serve on.")
-    flags.strings("nodeport-addresses", [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all.")
-    feature_gates.add_flag(flags, version.git_version())
-    flags.bool("masquerade-all", help="SNAT all traffic sent via Service cluster IPs.")
-    flags.duration("iptables-min-sync-period", 1.0, "The minimum period between iptables rule resyncs.")
-    flags.duration("iptables-sync-period", 30.0, "How often a failed or waiting sync is reported as unhealthy (twice this).")
+    flags = option.flag_set(Options, "kube-proxy", "The Kubernetes network proxy runs on each node.")
     for timeout in conntrack.TIMEOUTS:
         flags.duration(timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is.")
-    flags.bool("cleanup", help="If true cleanup iptables rules and exit.")
-    flags.int("v", 0, "number for the log level verbosity", "v")
     return flags
 
 
-def load(options: Any) -> Config:
+def load(options: Options) -> Config:
     """Raises StartupError in upstream's words. A configuration file wins over flags, as upstream's does."""
     document = _read(options.config) if options.config else {}
     unknown, without_effect = _unused(document, _FIELDS, "")
@@ -134,7 +138,7 @@ def load(options: Any) -> Config:
     )
 
 
-def _conntrack_timeouts(section: dict[str, Any], options: Any) -> dict[str, float]:
+def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:
     seconds = {}
     for timeout in conntrack.TIMEOUTS:
         text = section.get(timeout.field)

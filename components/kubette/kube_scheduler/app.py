@@ -1,7 +1,6 @@
 """Wires the process: the secure port, leader election, and while leading one loop for all profiles."""
 
 import socket
-from typing import Any
 
 from kubette.client import elected
 from kubette.client.events import NewRecorder
@@ -17,7 +16,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 
-async def serve(options: Any) -> None:
+async def serve(options: config.Options) -> None:
     """The whole life of the process."""
     settings = config.load(options)
 

@@ -1,11 +1,10 @@
 """The flags of kube-scheduler and its KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1)."""
 
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import releases
-from kubette.client.elected import add_leader_election_flags, add_serving_flags
-from kubette.component_base import config_file, feature_gates, logs, profiling, version
+from kubette.client.options import ElectedOptions
+from kubette.component_base import config_file, feature_gates, logs, option, version
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.config_shape import ShapeError, decode
 from kubette.component_base.flags import FlagSet
@@ -31,19 +30,18 @@ _LEADER_ELECTION = {
 }
 
 
+class Options(ElectedOptions):
+    """The command line of kube-scheduler."""
+
+    config: str = option.string(help="The path to the configuration file.")
+    master: str = option.string(help="The address of the Kubernetes API server (overrides any value in kubeconfig)")
+
+
 def flag_set() -> FlagSet:
-    flags = FlagSet(
-        "kube-scheduler",
-        "The Kubernetes scheduler is a control plane process which assigns Pods to Nodes.",
-    )
-    flags.string("config", help="The path to the configuration file.")
-    feature_gates.add_flag(flags, version.git_version())
-    flags.string("kubeconfig", help="Path to kubeconfig file with authorization and master location information.")
-    flags.string("master", help="The address of the Kubernetes API server (overrides any value in kubeconfig)")
-    flags.int("v", 0, "number for the log level verbosity", "v")
-    add_serving_flags(flags, PORT)
-    profiling.add_flag(flags)
-    add_leader_election_flags(flags, "kube-scheduler")
+    description = "The Kubernetes scheduler is a control plane process which assigns Pods to Nodes."
+    flags = option.flag_set(Options, "kube-scheduler", description)
+    flags.set_default("secure-port", PORT)
+    flags.set_default("leader-elect-resource-name", "kube-scheduler")
     return flags
 
 
@@ -57,7 +55,7 @@ class Config:
     writes_burst: int
 
 
-def load(options: Any) -> Config:
+def load(options: Options) -> Config:
     """Reads --config, and puts into `options` what it says of the connection and the election. Raises StartupError."""
     try:
         document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else {}

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 from pathlib import Path
-from typing import Any
 
 from kubette.client import kubeconfig, resources
 from kubette.client.events import Recorder
@@ -56,7 +55,7 @@ log = logs.logger(__name__)
 RUNTIME_WAIT_S = 0.2
 
 
-async def serve(options: Any) -> None:
+async def serve(options: config.Options) -> None:
     """The kubelet from its configuration to its end."""
     settings = config.load(options)
     logs.set_verbosity(settings.verbosity)

@@ -3,27 +3,32 @@
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
-from kubette.component_base import flags, init_client, logs, run
+from kubette.component_base import flags, init_client, logs, option, run
 from kubette.runtime import config
 
-FLAGS = flags.FlagSet("containerd", "kubette's container runtime: CRI on containerd's socket, containers as units of init.")
-FLAGS.string("address", "/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a")
-FLAGS.string("root", "/var/lib/containerd", "containerd root directory")
-FLAGS.string("state", "/run/containerd", "containerd state directory")
-FLAGS.string("log-level", "info", "Set the logging level [trace, debug, info, warn, error, fatal, panic]", shorthand="l")
-FLAGS.string("init-socket", init_client.SOCKET_PATH, "Control socket of the machine's init")
-FLAGS.string("cni-conf-dir", "/etc/cni/net.d", "Directory of CNI network configurations")
-FLAGS.string("cni-state-dir", "/var/lib/cni/networks", "Directory of address reservations")
-FLAGS.string("netns-dir", "/run/netns", "Directory where network namespaces are pinned")
-FLAGS.int("v", 0, "number for the log level verbosity", shorthand="v")
+
+class Options(flags.Options):
+    """The command line of containerd."""
+
+    address: str = option.string("/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a")
+    root: str = option.string("/var/lib/containerd", "containerd root directory")
+    state: str = option.string("/run/containerd", "containerd state directory")
+    log_level: str = option.string("info", "Set the logging level [trace, debug, info, warn, error, fatal, panic]", shorthand="l")
+    init_socket: str = option.string(init_client.SOCKET_PATH, "Control socket of the machine's init")
+    cni_conf_dir: str = option.string("/etc/cni/net.d", "Directory of CNI network configurations")
+    cni_state_dir: str = option.string("/var/lib/cni/networks", "Directory of address reservations")
+    netns_dir: str = option.string("/run/netns", "Directory where network namespaces are pinned")
+    v: int = option.verbosity()
+
+
+FLAGS = option.flag_set(Options, "containerd", "kubette's container runtime: CRI on containerd's socket, containers as units of init.")
 
 _LEVELS = {"trace": 6, "debug": 4, "info": 0, "warn": 0, "error": 0, "fatal": 0, "panic": 0}
 VERSION_LINE = f"containerd (kubette) v{config.RUNTIME_VERSION}"
 
 
-async def serve(options: Any) -> None:
+async def serve(options: Options) -> None:
     """Validate once, then run."""
     if options.log_level not in _LEVELS:
         raise run.StartupError(f'not a valid logrus Level: "{options.log_level}"')

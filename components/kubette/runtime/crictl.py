@@ -14,9 +14,10 @@ from typing import Any
 
 from google.protobuf import json_format
 
-from kubette.component_base import flags, version
+from kubette.component_base import flags, option, version
 from kubette.cri import api_pb2, services
 from kubette.oci import reference as image_reference
+from kubette.runtime.crictl_options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 ID_DIGITS = 13
@@ -111,7 +112,7 @@ def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     return "\n".join("".join(cell.ljust(width) for cell, width in zip(row[:-1], widths[:-1], strict=True)) + row[-1] for row in (header, *rows))
 
 
-def _show(options: Any, message: Any, otherwise: Callable[[], str]) -> str:
+def _show(options: Options, message: Any, otherwise: Callable[[], str]) -> str:
     if options.output in ("json", "yaml"):
         document = json_format.MessageToDict(message, preserving_proto_field_name=False, always_print_fields_with_no_presence=True)
         if options.output == "json":
@@ -124,7 +125,7 @@ def _show(options: Any, message: Any, otherwise: Callable[[], str]) -> str:
     return otherwise()
 
 
-def _ps(client: Client, options: Any) -> str:
+def _ps(client: Client, options: Options) -> str:
     everything = client.call("ListContainers", api_pb2.ListContainersRequest())
     wanted = [
         c
@@ -152,7 +153,7 @@ def _ps(client: Client, options: Any) -> str:
     return _show(options, api_pb2.ListContainersResponse(containers=wanted), lambda: table(header, [row(c) for c in wanted]))
 
 
-def _pods(client: Client, options: Any) -> str:
+def _pods(client: Client, options: Options) -> str:
     wanted = [
         s
         for s in client.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items
@@ -182,7 +183,7 @@ def _pods(client: Client, options: Any) -> str:
     return _show(options, api_pb2.ListPodSandboxResponse(items=wanted), lambda: table(header, [row(s) for s in wanted]))
 
 
-def _images(client: Client, options: Any) -> str:
+def _images(client: Client, options: Options) -> str:
     wanted = list(client.call("ListImages", api_pb2.ListImagesRequest()).images)
     if options.args:
         repository = image_reference.parse(options.args[0]).repository
@@ -214,27 +215,27 @@ def _parsed(text: str) -> Any:
         return text
 
 
-def _each(options: Any, what: Callable[[str], str]) -> str:
+def _each(options: Options, what: Callable[[str], str]) -> str:
     if not options.args:
         raise Failure("ID cannot be empty")
     return "\n".join(filter(None, [what(name) for name in options.args]))
 
 
-def _inspect(client: Client, options: Any) -> str:
+def _inspect(client: Client, options: Options) -> str:
     return _each(
         options,
         lambda i: _document(client.call("ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(i).id, verbose=True))),
     )
 
 
-def _inspectp(client: Client, options: Any) -> str:
+def _inspectp(client: Client, options: Options) -> str:
     return _each(
         options,
         lambda i: _document(client.call("PodSandboxStatus", api_pb2.PodSandboxStatusRequest(pod_sandbox_id=client.sandbox(i).id, verbose=True))),
     )
 
 
-def _inspecti(client: Client, options: Any) -> str:
+def _inspecti(client: Client, options: Options) -> str:
     def one(name: str) -> str:
         response = client.call("ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name), verbose=True))
         if not response.HasField("image"):
@@ -244,7 +245,7 @@ def _inspecti(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _logs(client: Client, options: Any) -> str:
+def _logs(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
         path = client.call("ContainerStatus", api_pb2.ContainerStatusRequest(container_id=client.container(prefix).id)).status.log_path
         try:
@@ -262,7 +263,7 @@ def _logs(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _exec(client: Client, options: Any) -> str:
+def _exec(client: Client, options: Options) -> str:
     if len(options.args) < 2:
         raise Failure("ID and command are required")
     if not options.sync:
@@ -277,7 +278,7 @@ def _exec(client: Client, options: Any) -> str:
     return ""
 
 
-def _pull(client: Client, options: Any) -> str:
+def _pull(client: Client, options: Options) -> str:
     username, _, password = options.creds.partition(":")
     auth = api_pb2.AuthConfig(username=username, password=password) if options.creds else None
 
@@ -303,7 +304,7 @@ def _remove_each(names: Sequence[str], remove: Callable[[str], str], what: str) 
     return ""
 
 
-def _rmi(client: Client, options: Any) -> str:
+def _rmi(client: Client, options: Options) -> str:
     def status(name: str) -> Any:
         return client.call("ImageStatus", api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name))).image
 
@@ -323,7 +324,7 @@ def _rmi(client: Client, options: Any) -> str:
     return _remove_each([image.id for image in images], one, "the image(s)")
 
 
-def _stop(client: Client, options: Any) -> str:
+def _stop(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
         request = api_pb2.StopContainerRequest(container_id=client.container(prefix).id, timeout=int(options.timeout))
         client.call("StopContainer", request, timeout_s=options.timeout + 60)
@@ -332,7 +333,7 @@ def _stop(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _rm(client: Client, options: Any) -> str:
+def _rm(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
         container = client.container(prefix)
         if container.state == api_pb2.CONTAINER_RUNNING and not options.force:
@@ -345,7 +346,7 @@ def _rm(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _stopp(client: Client, options: Any) -> str:
+def _stopp(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
         client.call("StopPodSandbox", api_pb2.StopPodSandboxRequest(pod_sandbox_id=client.sandbox(prefix).id), timeout_s=60)
         return f"Stopped sandbox {prefix}"
@@ -353,7 +354,7 @@ def _stopp(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _rmp(client: Client, options: Any) -> str:
+def _rmp(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
         sandbox = client.sandbox(prefix)
         if sandbox.state == api_pb2.SANDBOX_READY and not options.force:
@@ -366,7 +367,7 @@ def _rmp(client: Client, options: Any) -> str:
     return _each(options, one)
 
 
-def _stats(client: Client, options: Any) -> str:
+def _stats(client: Client, options: Options) -> str:
     client.call("ListContainerStats", api_pb2.ListContainerStatsRequest())
     time.sleep(1)  # upstream's default sampling duration: a rate needs two samples
     response = client.call("ListContainerStats", api_pb2.ListContainerStatsRequest())
@@ -384,11 +385,11 @@ def _stats(client: Client, options: Any) -> str:
     return _show(options, response, lambda: table(["CONTAINER", "NAME", "CPU %", "MEM", "DISK", "INODES"], rows))
 
 
-def _info(client: Client, options: Any) -> str:
+def _info(client: Client, options: Options) -> str:
     return _document(client.call("Status", api_pb2.StatusRequest(verbose=True)))
 
 
-def _version(client: Client, options: Any) -> str:
+def _version(client: Client, options: Options) -> str:
     found = client.call("Version", api_pb2.VersionRequest(version="v1"))
     names = ("Version", "RuntimeName", "RuntimeVersion", "RuntimeApiVersion")
     values = (found.version, found.runtime_name, found.runtime_version, found.runtime_api_version)
@@ -396,7 +397,7 @@ def _version(client: Client, options: Any) -> str:
 
 
 # Command: function, and which flags it has beside the global ones.
-COMMANDS: dict[str, tuple[Callable[[Client, Any], str], str]] = {
+COMMANDS: dict[str, tuple[Callable[[Client, Options], str], str]] = {
     "ps": (_ps, "all quiet name state pod last latest output"),
     "pods": (_pods, "quiet name namespace state last latest output"),
     "images": (_images, "quiet digests output"),
@@ -418,30 +419,19 @@ COMMANDS: dict[str, tuple[Callable[[Client, Any], str], str]] = {
 ALIASES = {"img": "images", "image": "images", "p": "pods"}
 
 
+class GlobalOptions(flags.Options):
+    """The flags that stand before the command."""
+
+    runtime_endpoint: str = option.string(services.SOCKET, "Endpoint of CRI container runtime service", shorthand="r")
+    image_endpoint: str = option.string("", "Endpoint of CRI image manager service", shorthand="i")
+    timeout: float = option.duration(2.0, "Timeout of connecting to the server")
+
+
 def _flag_set(name: str, wanted: str) -> flags.FlagSet:
-    made = flags.FlagSet(f"crictl {name}", positional=True)
-    makers: dict[str, Callable[[], None]] = {
-        "all": lambda: made.bool("all", help="Show all containers" if name == "ps" else "Remove all", shorthand="a"),
-        "prune": lambda: made.bool("prune", help="Remove all unused images", shorthand="q"),
-        "quiet": lambda: made.bool("quiet", help="Only display IDs", shorthand="q"),
-        "name": lambda: made.string("name", help="Filter by name"),
-        "namespace": lambda: made.string("namespace", help="Filter by pod namespace"),
-        "state": lambda: made.string("state", help="Filter by state", shorthand="s"),
-        "pod": lambda: made.string("pod", help="Filter by pod id", shorthand="p"),
-        "last": lambda: made.int("last", help="Show last n recently created", shorthand="n"),
-        "latest": lambda: made.bool("latest", help="Show the most recently created", shorthand="l"),
-        "output": lambda: made.string("output", "table", "Output format: json, yaml, table", shorthand="o"),
-        "digests": lambda: made.bool("digests", help="Show digests"),
-        "tail": lambda: made.int("tail", -1, "Number of lines to show from the end of the logs"),
-        "timestamps": lambda: made.bool("timestamps", help="Show timestamps", shorthand="t"),
-        "sync": lambda: made.bool("sync", True, "Run the command synchronously: the only way here", shorthand="s"),
-        "timeout": lambda: made.int("timeout", 0, "Seconds until the command or container is killed", shorthand="t"),
-        "creds": lambda: made.string("creds", help="Use USERNAME:PASSWORD for accessing the registry"),
-        "pull-timeout": lambda: made.duration("pull-timeout", 0.0, "Maximum time to be used for pulling the image, a day if set to 0s"),
-        "force": lambda: made.bool("force", help="Force removal", shorthand="f"),
-    }
-    for flag in wanted.split():
-        makers[flag]()
+    made = option.flag_set(Options, f"crictl {name}", positional=True)
+    if name == "ps":
+        made.flags["all"].help = "Show all containers"
+    made.keep(wanted.split())
     return made
 
 
@@ -458,12 +448,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     """The program."""
     before, command, rest = _split(list(sys.argv[1:] if argv is None else argv))
     command = ALIASES.get(command, command)
-    options = flags.FlagSet("crictl")
-    options.string("runtime-endpoint", services.SOCKET, "Endpoint of CRI container runtime service", shorthand="r")
-    options.string("image-endpoint", "", "Endpoint of CRI image manager service", shorthand="i")
-    options.duration("timeout", 2.0, "Timeout of connecting to the server")
     try:
-        chosen = options.parse(before)
+        chosen = option.flag_set(GlobalOptions, "crictl").parse_as(GlobalOptions, before)
         if command not in COMMANDS:
             print(USAGE + "".join(f"   {name}\n" for name in sorted(COMMANDS)), end="")
             return 0 if command in ("", "help") else 1

@@ -7,6 +7,7 @@ from typing import Any
 from kubette.component_base import tls_names
 from kubette.component_base.flags import FlagError, parse_bool, parse_duration
 from kubette.etcd.options import flag_table
+from kubette.etcd.options.flag_table import Options
 
 DEFAULT_QUOTA_BYTES = 2 << 30
 MAX_ELECTION_MS = 50000
@@ -139,7 +140,7 @@ class Config:
         return math.ceil(3 * self.election_ticks // 2 * round(self.heartbeat_s * 1000) / 1000)
 
 
-def check(options: Any) -> Config:
+def check(options: Options) -> Config:
     """Raises FlagError in upstream's words."""
     for name, newer in flag_table.RENAMED.items():
         if name in options.changed:
@@ -221,7 +222,7 @@ def _check_times(heartbeat: int, election: int) -> None:
         raise FlagError(f"--election-timeout[{election}ms] is too long, and should be set less than {MAX_ELECTION_MS}ms")
 
 
-def _check_words(options: Any) -> None:
+def _check_words(options: Options) -> None:
     if options.initial_cluster_state not in ("new", "existing"):
         raise FlagError(f'unexpected clusterState "{options.initial_cluster_state}"')
     if options.logger == "capnslog":
@@ -252,7 +253,7 @@ def _check_words(options: Any) -> None:
         raise FlagError("selfSignedCertValidity is invalid,it should be greater than 0")
 
 
-def _check_urls(options: Any) -> None:
+def _check_urls(options: Options) -> None:
     try:
         for found in (options.listen_peer_urls, options.listen_client_urls, options.listen_client_http_urls, options.listen_metrics_urls):
             flag_table.check_bindable(found)
@@ -268,7 +269,7 @@ def _check_urls(options: Any) -> None:
             raise FlagError("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
 
 
-def _gates(options: Any) -> dict[str, bool]:
+def _gates(options: Options) -> dict[str, bool]:
     gates = dict.fromkeys(_GATES, False)
     for gate, text in options.feature_gates.items():
         if gate not in _GATES and gate not in _FIXED_GATES:
@@ -288,21 +289,21 @@ def _gates(options: Any) -> dict[str, bool]:
     return gates
 
 
-def _client_tls(options: Any) -> Tls:
+def _client_tls(options: Options) -> Tls:
     return Tls(
         options.cert_file,
         options.key_file,
         options.trusted_ca_file,
         options.client_cert_auth,
         options.client_crl_file,
-        tuple(getattr(options, "client_cert_allowed_cn", ())),  # which the configuration file alone can say
+        options.client_cert_allowed_cn,
         options.client_cert_allowed_hostname,
         auto=options.auto_tls,
         **_versions(options),
     )
 
 
-def _peer_tls(options: Any) -> Tls:
+def _peer_tls(options: Options) -> Tls:
     if bool(options.peer_client_cert_file) != bool(options.peer_client_key_file):
         raise FlagError(
             "ClientKeyFile and ClientCertFile must both be present or both absent: "
@@ -327,7 +328,7 @@ def _peer_tls(options: Any) -> Tls:
     )
 
 
-def _versions(options: Any) -> dict[str, Any]:
+def _versions(options: Options) -> dict[str, Any]:
     """Ciphers and versions, which both sides share."""
     for version in (options.tls_min_version, options.tls_max_version):
         if version not in ("", "TLS1.2", "TLS1.3"):

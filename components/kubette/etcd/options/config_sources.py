@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from kubette.component_base.flags import Flag, FlagError, FlagSet
+from kubette.etcd.options.flag_table import Options
 
 PREFIX = "ETCD_"
 _SIDES = {"client-transport-security": "", "peer-transport-security": "peer-"}
@@ -24,7 +25,7 @@ def variable(flag: str) -> str:
     return PREFIX + flag.upper().replace("-", "_")
 
 
-def apply_environment(flags: FlagSet, options: Any, environment: Mapping[str, str], warn: Callable[[str], None] = lambda line: None) -> None:
+def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str, str], warn: Callable[[str], None] = lambda line: None) -> None:
     """Take from the environment what the command line did not say; `warn` gets upstream's lines. Raises FlagError.
 
     A variable and a flag for the same thing are refused, as by upstream since 3.4: one of them would be ignored.
@@ -54,13 +55,13 @@ def apply_environment(flags: FlagSet, options: Any, environment: Mapping[str, st
             warn(f"unrecognized environment variable {key}={value}")
 
 
-def from_file(flags: FlagSet, document: Any) -> Any:
+def from_file(flags: FlagSet, document: Any) -> Options:
     """The options a configuration file says, and defaults for the rest. Raises FlagError."""
     if document is None:
         document = {}
     if not isinstance(document, dict):
         raise FlagError("error unmarshaling JSON: while decoding JSON: json: cannot unmarshal into Go value of type embed.configYAML")
-    options = flags.parse(())
+    options = flags.parse_as(Options, ())
     for key, value in document.items():
         if key in _SIDES:
             _take_security(flags, options, key, value)
@@ -69,7 +70,7 @@ def from_file(flags: FlagSet, document: Any) -> Any:
     return options
 
 
-def _take_security(flags: FlagSet, options: Any, section: str, value: Any) -> None:
+def _take_security(flags: FlagSet, options: Options, section: str, value: Any) -> None:
     if value is None:
         return
     if not isinstance(value, dict):
@@ -85,7 +86,7 @@ def _take_security(flags: FlagSet, options: Any, section: str, value: Any) -> No
             raise FlagError(f'unknown field "{section}.{key}" in the configuration file')
 
 
-def _take(flags: FlagSet, options: Any, name: str, value: Any, shown: str = "") -> None:
+def _take(flags: FlagSet, options: Options, name: str, value: Any, shown: str = "") -> None:
     flag = flags.flags.get(name)
     if flag is None or name == "config-file":
         # Upstream passes over what it does not know; a setting that nobody reads is a mistake nobody hears of.

@@ -4,7 +4,6 @@ Where nothing is to be recorded the trail is `UNRECORDED`, so that nobody has to
 """
 
 from collections.abc import Mapping
-from typing import Any
 
 import orjson
 from aiohttp import web
@@ -23,6 +22,7 @@ from kubette.kube_apiserver.audit.policy import Level, Policy
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, UserInfo
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.options import Options
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -46,7 +46,7 @@ def read_policy(path: str) -> Policy:
     return policy
 
 
-def build(options: Any, clock: Clock, registry: Registry) -> "Auditor | NoAuditor":
+def build(options: Options, clock: Clock, registry: Registry) -> "Auditor | NoAuditor":
     """To audit takes a policy and a place to write to. Raises StartupError."""
     policy = read_policy(options.audit_policy_file) if options.audit_policy_file else None
     if not options.audit_log_path:

@@ -1,13 +1,16 @@
 """Pure: the --audit-log-* flags, checked."""
 
-from typing import Any
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from kubette.kube_apiserver.options import Options
 
 BATCH, BLOCKING, BLOCKING_STRICT = "batch", "blocking", "blocking-strict"
 MODES = (BATCH, BLOCKING, BLOCKING_STRICT)
 FORMATS = ("legacy", "json")
 
 
-def check(options: Any) -> list[str]:
+def check(options: "Options") -> list[str]:
     """What is wrong with the --audit-log-* flags, in upstream's words. They count only where there is a log."""
     if not options.audit_log_path:
         return []

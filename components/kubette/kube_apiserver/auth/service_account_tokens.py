@@ -182,8 +182,8 @@ class ServiceAccountToken:
         for key in candidates:
             try:
                 # Audience and expiry are checked by the caller: their failure is a refusal, not "not one of ours".
-                options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False, "require": ["iss", "sub"]}
-                return dict(jwt.decode(token, key, algorithms=[_algorithm(key)], options=options))
+                checks: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False, "require": ["iss", "sub"]}
+                return dict(jwt.decode(token, key, algorithms=[_algorithm(key)], options=checks))
             except jwt.InvalidSignatureError:
                 continue
         return None

@@ -13,7 +13,7 @@ import ssl
 import string
 import urllib.parse
 from collections.abc import Iterator, Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
 import orjson
 from aiohttp import web
@@ -23,6 +23,7 @@ from kubette.component_base import http1, tls, tunnel
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.options import Options
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
 
@@ -41,7 +42,7 @@ PRIVATE = frozenset({"authorization", "impersonate-user", "impersonate-group", "
 class Dialer:
     """Opens connections: to kubelets with the API server's client certificate, to others without."""
 
-    def __init__(self, options: Any) -> None:
+    def __init__(self, options: Options) -> None:
         self._options = options
         self._kubelet: ssl.SSLContext | None = None
         self._plain: ssl.SSLContext | None = None

@@ -11,6 +11,7 @@ from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_ipam import plan
+from kubette.kube_controller_manager.options import Options
 
 Object = dict[str, Any]
 
@@ -66,7 +67,7 @@ class NodeIPAMController:
         return DONE
 
 
-def _mask_sizes(options: Any) -> dict[int, int]:
+def _mask_sizes(options: Options) -> dict[int, int]:
     sizes = dict(plan.DEFAULT_MASK_SIZES)
     if options.node_cidr_mask_size:
         sizes = dict.fromkeys(sizes, options.node_cidr_mask_size)

@@ -10,6 +10,7 @@ from kubette.client.resources import Resource
 from kubette.client.store import by_controller_uid, by_namespace, key_of
 from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods
 from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.kube_controller_manager.replicaset import plan
@@ -34,7 +35,7 @@ class ReplicaSetController:
         self._sets.add_handler(Handler(self._controller.enqueue, self._set_updated, self._set_deleted))
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
 
-    def _workers(self, options: Any) -> int:
+    def _workers(self, options: Options) -> int:
         return int(options.concurrent_replicaset_syncs)
 
     def selector(self, rs: Object) -> selectors.Selector:
@@ -160,7 +161,7 @@ class ReplicationControllerController(ReplicaSetController):
     name = "replicationcontroller"
     account = "replication-controller"
 
-    def _workers(self, options: Any) -> int:
+    def _workers(self, options: Options) -> int:
         return int(options.concurrent_rc_syncs)
 
     def selector(self, rs: Object) -> selectors.Selector:

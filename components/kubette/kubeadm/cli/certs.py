@@ -2,12 +2,12 @@
 
 import datetime
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.kubeadm import config, documents
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
 
 _RESTART = (
@@ -22,7 +22,7 @@ def _flags(flag_set: FlagSet) -> None:
     flag_set.string("cert-dir", config.PKI_DIR, "The path where to save the certificates.")
 
 
-def _cluster(options: Any, prefix: str, quiet: bool = False) -> Cluster:
+def _cluster(options: Options, prefix: str, quiet: bool = False) -> Cluster:
     if options.config:
         return documents.load(command_line.read_text(options.config), path=options.config).cluster(command_line.own_release())
     from kubette.kubeadm import cluster_config
@@ -30,7 +30,7 @@ def _cluster(options: Any, prefix: str, quiet: bool = False) -> Cluster:
     return command_line.run(cluster_config.fetch_or_default(Path(options.kubeconfig), prefix, (lambda _: None) if quiet else say))
 
 
-def _directory(options: Any, cluster: Cluster) -> Path:
+def _directory(options: Options, cluster: Cluster) -> Path:
     return Path(options.cert_dir if "cert-dir" in options.changed else cluster.certificates_dir)
 
 

@@ -14,6 +14,7 @@ from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError, FlagSet
 from kubette.kubeadm import config, documents, feature_gates
 from kubette.kubeadm.cli import kyaml, phase_flags
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import ConfigError
 from kubette.stdx.clock import utc_now
 
@@ -47,10 +48,10 @@ def global_flags(flag_set: FlagSet) -> None:
     flag_set.string("rootfs", "", "The path to the 'real' host root filesystem. This will cause kubeadm to chroot into the provided path.")
 
 
-def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Any:
+def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
     """Raises FlagError for an unknown flag or more than `arguments` arguments."""
     global_flags(flag_set)
-    options = flag_set.parse(words)
+    options = flag_set.parse_as(Options, words)
     logs.set_verbosity(options.v)
     if len(options.args) > arguments > 0:
         raise FlagError(f"accepts at most {arguments} arg(s), received {len(options.args)}")
@@ -78,7 +79,7 @@ def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> fr
     return found
 
 
-def required(options: Any, *names: str) -> None:
+def required(options: Options, *names: str) -> None:
     missing = [name for name in names if name not in options.changed]
     if missing:
         quoted = ", ".join(f'"{name}"' for name in missing)
@@ -125,7 +126,7 @@ def output_flag(flag_set: FlagSet) -> None:
     flag_set.string("output", "text", f"Output format. One of: {'|'.join(forms())}.", shorthand="o")
 
 
-def check_output(options: Any) -> None:
+def check_output(options: Options) -> None:
     """Before anything is done. Raises ConfigError for a form that there is not, or a template that is none."""
     formatted({}, options.output)
 
@@ -135,7 +136,7 @@ def output(kind: str, **fields: Any) -> dict[str, Any]:
     return {"kind": kind, "apiVersion": "output.kubeadm.k8s.io/v1alpha3", **fields}
 
 
-def print_as(options: Any, text: str, document: Callable[[], dict[str, Any]]) -> None:
+def print_as(options: Options, text: str, document: Callable[[], dict[str, Any]]) -> None:
     """The text, or the document as -o wants it. Raises ConfigError."""
     if options.output == "text":
         say(text)

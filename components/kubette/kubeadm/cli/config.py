@@ -10,6 +10,7 @@ from kubette.component_base.flags import FlagSet
 from kubette.kubeadm import config, documents, images, schemas
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.stdx import files
 
@@ -51,7 +52,7 @@ def load(path: str, allow_experimental: bool = False) -> documents.Documents:
     return loaded
 
 
-def load_beside(options: Any, allowed: Collection[str], kind: str = "") -> documents.Documents | None:
+def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> documents.Documents | None:
     """The file of --config, if there is one. Raises ConfigError for a flag beside it that is not `allowed` there, or a file without `kind`."""
     if not options.config:
         return None

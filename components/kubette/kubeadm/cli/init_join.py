@@ -11,6 +11,7 @@ from kubette.kubeadm import config, joining, local_address, patches, timeouts, v
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, Local
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ def _local_flags(flag_set: FlagSet) -> None:
         flag_set.strings("skip-phases", (), "List of phases to be skipped")
 
 
-def _local(options: Any, document: dict[str, Any], endpoint: dict[str, Any], address: str) -> Local:
+def _local(options: Options, document: dict[str, Any], endpoint: dict[str, Any], address: str) -> Local:
     """This machine, out of flags or of the document's nodeRegistration and localAPIEndpoint."""
     registration = document.get("nodeRegistration") or {}
     name = options.node_name or registration.get("name") or socket.gethostname().lower()
@@ -172,7 +173,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     for token in (options.token, *(wish.get("token", "") for wish in tokens)):
         if token:
             config.parse_token(token)
-    options.skip_phases = getattr(options, "skip_phases", ()) or document.get("skipPhases") or ()
+    options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
     endpoint = document.get("localAPIEndpoint") or {}
     address = local_address.chosen(options.apiserver_advertise_address or endpoint.get("advertiseAddress") or "")
     local_address.check(address)
@@ -198,7 +199,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     return context, options
 
 
-def _equip(context: "Context", options: Any, document: dict[str, Any], command: str) -> None:
+def _equip(context: "Context", options: Options, document: dict[str, Any], command: str) -> None:
     """What init and join share: timeouts, patches, and where a dry run puts its files."""
     context.timeouts = timeouts.seconds(document.get("timeouts"))
     context.patches = patches.load(options.patches or (document.get("patches") or {}).get("directory") or "", say)
@@ -266,7 +267,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     address = local_address.chosen(address or "")
     if control_plane is not None:
         local_address.check(address)
-    options.skip_phases = getattr(options, "skip_phases", ()) or document.get("skipPhases") or ()
+    options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
     context = Context(
         Cluster(kubernetes_version=version.git_version()),
         _local(options, document, endpoint, address),
@@ -282,7 +283,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     return context, options
 
 
-def _join_document(options: Any) -> dict[str, Any]:
+def _join_document(options: Options) -> dict[str, Any]:
     """The flags as the JoinConfiguration they stand for, so that both are judged alike."""
     its_own = ("certificate-key", "apiserver-advertise-address", "apiserver-bind-port")
     if not options.control_plane and not options.changed.isdisjoint(its_own):

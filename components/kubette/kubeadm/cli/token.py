@@ -13,6 +13,7 @@ from kubette.kubeadm import config, rbac, tables, tokens
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import ConfigError
 
 _GROUP = r"\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\Z"
@@ -26,7 +27,7 @@ def _flags(flag_set: FlagSet) -> None:
     flag_set.bool("dry-run", False, "Whether to enable dry-run mode or not.")
 
 
-def _kubeconfig(options: Any) -> Path:
+def _kubeconfig(options: Options) -> Path:
     """The flag's; else the first that is there of kubectl's and the administrator's."""
     if "kubeconfig" in options.changed:
         return Path(options.kubeconfig)
@@ -69,7 +70,7 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _wishes(options: Any) -> list[dict[str, Any]]:
+def _wishes(options: Options) -> list[dict[str, Any]]:
     """The tokens of --config's InitConfiguration, or the one of the flags. Raises ConfigError."""
     loaded = config_commands.load_beside(options, {"config", "dry-run", "kubeconfig", "print-join-command"}, "InitConfiguration")
     if loaded is not None:

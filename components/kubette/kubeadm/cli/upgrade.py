@@ -15,6 +15,7 @@ from kubette.component_base.flags import FlagError, FlagSet
 from kubette.kubeadm import release_words, upgrade_policy, upgrade_report
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade_policy import Allowed
 
@@ -65,7 +66,7 @@ _FIELDS = {
 }
 
 
-def _configure(options: Any, part: str) -> None:
+def _configure(options: Options, part: str) -> None:
     """Put the file of --config where the flags would be: its part for this command and its timeouts. Raises ConfigError."""
     from kubette.kubeadm import timeouts
 
@@ -91,11 +92,11 @@ def _configure(options: Any, part: str) -> None:
         options.args = [wanted["kubernetesVersion"]]
 
 
-def _allowed(options: Any) -> Allowed:
+def _allowed(options: Options) -> Allowed:
     return Allowed(options.allow_experimental_upgrades, options.allow_release_candidate_upgrades)
 
 
-def _ignored(options: Any) -> frozenset[str]:
+def _ignored(options: Options) -> frozenset[str]:
     return command_line.ignored_checks(options.ignore_preflight_errors, ())
 
 
@@ -122,7 +123,7 @@ def plan(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-async def _plan(wanted: Release | None, options: Any) -> None:
+async def _plan(wanted: Release | None, options: Options) -> None:
     from kubette.kubeadm import cluster_api, cluster_state
     from kubette.kubeadm.phases import preflight, upgrade
 
@@ -209,7 +210,7 @@ def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = (
     return options
 
 
-def _apply(options: Any, text: str, work: "Callable[[Upgrade], Awaitable[None]]") -> None:
+def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[None]]") -> None:
     from kubette.kubeadm import cluster_api
     from kubette.kubeadm.phases import preflight, upgrade
 
@@ -236,7 +237,7 @@ def _apply(options: Any, text: str, work: "Callable[[Upgrade], Awaitable[None]]"
     command_line.run(run())
 
 
-def _equip(context: "Context", options: Any) -> None:
+def _equip(context: "Context", options: Options) -> None:
     from kubette.kubeadm import patches
 
     context.dry_run, context.timeouts = options.dry_run, options.timeouts
@@ -244,7 +245,7 @@ def _equip(context: "Context", options: Any) -> None:
     context.patches = patches.load(options.patches, say)
 
 
-def _print_config(cluster: Cluster, options: Any) -> None:
+def _print_config(cluster: Cluster, options: Options) -> None:
     if options.print_config:
         from kubette.kubeadm import cluster_config
 
@@ -325,7 +326,7 @@ def node_config(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _node(options: Any, work: "Callable[[Upgrade], Awaitable[None]]", kubelet_version: str = "") -> None:
+def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubelet_version: str = "") -> None:
     """Raises ConfigError on a machine that is of no cluster."""
     from kubette.kubeadm import cluster_api, cluster_config, config
     from kubette.kubeadm.phases import preflight, upgrade
@@ -362,7 +363,7 @@ def diff(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-async def _diff(options: Any) -> None:
+async def _diff(options: Options) -> None:
     from kubette.kubeadm import cluster_api, cluster_config, static_pods
     from kubette.kubeadm.phases import control_plane, upgrade
     from kubette.stdx import go_yaml

@@ -12,7 +12,7 @@ from typing import Any
 
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import quantity
-from kubette.component_base import config_file, feature_gates, flags, logs, version
+from kubette.component_base import config_file, feature_gates, flags, logs, option, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration import config_fields, config_validation
@@ -126,21 +126,34 @@ class Config:
         return min(self.max_pods, processors * self.pods_per_core) if self.pods_per_core else self.max_pods
 
 
+class Options(flags.Options):
+    """The command line of the kubelet.
+
+    The flags that stand for a field of the configuration file are added and read through `config_fields`.
+    """
+
+    config: str = option.string("", "The Kubelet will load its initial configuration from this file.")
+    config_dir: str = option.string(
+        "", "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the order of their names."
+    )
+    kubeconfig: str = option.string(
+        "", "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode."
+    )
+    bootstrap_kubeconfig: str = option.string("", "Path to a kubeconfig file that will be used to get client certificate for kubelet.")
+    cert_dir: str = option.string("/var/lib/kubelet/pki", "The directory where the TLS certs are located.")
+    root_dir: str = option.string("/var/lib/kubelet", "Directory path for managing kubelet files (volume mounts, etc).")
+    hostname_override: str = option.string("", "If non-empty, will use this string as identification instead of the actual hostname.")
+    node_ip: str = option.string("", "IP address (or comma-separated dual-stack IP addresses) of the node.")
+    node_labels: dict[str, str] = option.mapping(
+        None, "Labels to add when registering the node in the cluster. Labels must be key=value pairs separated by ','."
+    )
+    v: int = option.verbosity()
+    pod_infra_container_image: str  # `flag_set` adds it for the releases that have it
+
+
 def flag_set(release: tuple[int, int]) -> flags.FlagSet:
     """The flags of the release."""
-    known = flags.FlagSet("kubelet", 'The kubelet is the primary "node agent" that runs on each node.')
-    known.string("config", "", "The Kubelet will load its initial configuration from this file.")
-    known.string(
-        "config-dir", "", "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the order of their names."
-    )
-    known.string("kubeconfig", "", "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode.")
-    known.string("bootstrap-kubeconfig", "", "Path to a kubeconfig file that will be used to get client certificate for kubelet.")
-    known.string("cert-dir", "/var/lib/kubelet/pki", "The directory where the TLS certs are located.")
-    known.string("root-dir", "/var/lib/kubelet", "Directory path for managing kubelet files (volume mounts, etc).")
-    known.string("hostname-override", "", "If non-empty, will use this string as identification instead of the actual hostname.")
-    known.string("node-ip", "", "IP address (or comma-separated dual-stack IP addresses) of the node.")
-    known.mapping("node-labels", None, "Labels to add when registering the node in the cluster. Labels must be key=value pairs separated by ','.")
-    known.int("v", 0, "number for the log level verbosity", shorthand="v")
+    known = option.flag_set(Options, "kubelet", 'The kubelet is the primary "node agent" that runs on each node.')
     for path, one in config_fields.flags_of(release[1]):
         _add_field_flag(known, one.flag, one.kind, f"Sets {'.'.join(path)} of the configuration file.")
         known.deprecate(one.flag, _SET_IN_FILE)
@@ -205,7 +218,7 @@ def _parse_taints(text: str) -> list[Object]:
     return taints
 
 
-def load(options: Any) -> Config:
+def load(options: Options) -> Config:
     """Flags over drop-in files over the file over defaults. Raises StartupError in upstream's words."""
     hostname = (options.hostname_override or socket.gethostname()).strip().lower()
     if not hostname:
@@ -233,7 +246,7 @@ def load(options: Any) -> Config:
     return config
 
 
-def _documents(options: Any) -> Object:
+def _documents(options: Options) -> Object:
     """The file and its drop-ins, decoded and merged."""
     document = _read(options.config, "kubelet config file") if options.config else {}
     if options.config_dir:
@@ -263,7 +276,7 @@ def _read(path: str, what: str) -> Object:
     return decoded
 
 
-def _with_flags(document: Object, options: Any) -> Object:
+def _with_flags(document: Object, options: Options) -> Object:
     """The document with the fields whose flags were given."""
     for path, one in config_fields.flags_of(version.major_minor()[1]):
         if one.flag not in options.changed:
@@ -453,7 +466,7 @@ def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
     return ((SYSTEM_CRITICAL_PRIORITY, critical), (0, total - critical)) if total else ()
 
 
-def _apply_own_flags(config: Config, options: Any) -> None:
+def _apply_own_flags(config: Config, options: Options) -> None:
     """The flags that no file has."""
     config.kubeconfig, config.bootstrap_kubeconfig = options.kubeconfig, options.bootstrap_kubeconfig
     config.root_dir = options.root_dir.rstrip("/")

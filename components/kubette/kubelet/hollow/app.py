@@ -2,13 +2,12 @@
 
 import contextlib
 import socket
-from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.component_base import config_file, version
+from kubette.component_base import config_file, flags, option, version
 from kubette.component_base.config_shape import ShapeError
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
@@ -20,7 +19,21 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 
-async def serve(options: Any) -> None:
+class Options(flags.Options):
+    """The command line of hollow-nodes."""
+
+    kubeconfig: str = option.string(help="Path to a kubeconfig file, specifying how to connect to the API server.")
+    nodes: int = option.unsigned(1, "How many nodes.")
+    config: str = option.string(help="A file of pools and stages.")
+    node_ip: str = option.string("127.0.0.1", "The address that all the nodes report, and on which their logs are served.")
+    port: int = option.unsigned(0, "The port for logs; 0 serves none.")
+    tls_cert_file: str = option.string(help="File containing the x509 certificate of that port.")
+    tls_private_key_file: str = option.string(help="File containing the x509 private key matching --tls-cert-file.")
+    client_ca_file: str = option.string(help="A client certificate signed by one of these authorities is an identity.")
+    v: int = option.verbosity()
+
+
+async def serve(options: Options) -> None:
     if options.nodes > hollow_nodes.NODES_MAX:
         raise StartupError(f"--nodes must be at most {hollow_nodes.NODES_MAX}, not {options.nodes}")
     if options.port and not (options.tls_cert_file and options.tls_private_key_file):

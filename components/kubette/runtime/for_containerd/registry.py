@@ -7,17 +7,22 @@ import asyncio
 import os
 import shutil
 from collections.abc import Sequence
-from typing import Any
 
 from aiohttp import web
 
-from kubette.component_base import flags, notify, run
+from kubette.component_base import flags, notify, option, run
 from kubette.oci import manifests, reference
 from kubette.runtime import image_catalogue
 from kubette.runtime.for_containerd import packing, parts
 
-FLAGS = flags.FlagSet("kubette-catalogue", "The image catalogue as a registry for containerd.")
-FLAGS.int("port", 0, "Port on 127.0.0.1")
+
+class Options(flags.Options):
+    """The command line of kubette-catalogue."""
+
+    port: int = option.integer(0, "Port on 127.0.0.1")
+
+
+FLAGS = option.flag_set(Options, "kubette-catalogue", "The image catalogue as a registry for containerd.")
 
 BLOBS_MAX = 1000  # the oldest is forgotten; asking for its tag makes it again
 
@@ -50,7 +55,7 @@ class Mirror:
         return next(iter(made))
 
 
-async def serve(options: Any) -> None:
+async def serve(options: Options) -> None:
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
     application = web.Application()
     application.router.add_get("/{mirror:own|all}/v2/{path:.+}/{kind:manifests|blobs}/{name}", Mirror(catalogue).get)

@@ -1,0 +1,24 @@
+"""The flags that most Kubernetes components share."""
+
+from kubette.component_base import feature_gates, flags, option, profiling, version
+
+
+def _add_feature_gates(flag_set: flags.FlagSet, name: str) -> None:
+    feature_gates.add_flag(flag_set, version.git_version())
+
+
+def _add_profiling(flag_set: flags.FlagSet, name: str) -> None:
+    profiling.add_flag(flag_set)
+
+
+class ComponentOptions(flags.Options):
+    """The flags of the API server, the controller manager, the scheduler and kube-proxy alike."""
+
+    feature_gates: dict[str, bool] = option.added_by(_add_feature_gates)
+    v: int = option.verbosity()
+
+
+class ProfilingOptions(flags.Options):
+    """The profiling flag of the control plane's components."""
+
+    profiling: bool = option.added_by(_add_profiling)

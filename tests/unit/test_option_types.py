@@ -1,0 +1,122 @@
+"""The annotations of each program's options agree with the flags that the program parses."""
+
+import types
+import typing
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import pytest
+
+from kubette.cluster_dns import __main__ as coredns
+from kubette.component_base import flags, option, version
+from kubette.etcd.options import flag_table
+from kubette.etcdctl import __main__ as etcdctl
+from kubette.etcdctl import cobra, etcdutl, run
+from kubette.etcdctl.options import Options as EtcdctlOptions
+from kubette.kube_apiserver import config as apiserver
+from kubette.kube_controller_manager import config as controller_manager
+from kubette.kube_proxy import config as proxy
+from kubette.kube_scheduler import config as scheduler
+from kubette.kubeadm import cli as kubeadm
+from kubette.kubeadm.cli import command_tree
+from kubette.kubeadm.cli.options import Options as KubeadmOptions
+from kubette.kubelet.configuration import config as kubelet
+
+
+def annotated_types(options_type: type) -> dict[str, set[type]]:
+    """Return the classes that each attribute may have: `list` for `list[str]`, both members for a union."""
+    found = {}
+    for name, hint in typing.get_type_hints(options_type).items():
+        members = typing.get_args(hint) if isinstance(hint, types.UnionType) else (hint,)
+        found[name] = {typing.get_origin(member) or member for member in members}
+    return found
+
+
+def parsed_types(flag_sets: Iterable[flags.FlagSet]) -> dict[str, set[type]]:
+    found: dict[str, set[type]] = {}
+    for flag_set in flag_sets:
+        for flag in (*flag_set.flags.values(), *flag_set.withheld):
+            kind = float if flag.kind in ("duration", "float") else type(flag.default)
+            found.setdefault(flag.dest, set()).add(kind)
+    return found
+
+
+def test_a_class_declares_its_flags_and_those_of_its_bases() -> None:
+    class Base(flags.Options):
+        secure_port: int = option.integer(1)
+        names: list[str] = option.strings(["a"])
+
+    class Derived(Base):
+        secure_port: int = option.integer(2)
+        dry_run: bool = option.boolean(shorthand="n")
+
+    flag_set = option.flag_set(Derived, "program")
+    first = flag_set.parse(["-n"])
+    assert isinstance(first, Derived)
+    assert (first.secure_port, first.names, first.dry_run) == (2, ["a"], True)
+    first.names.append("b")
+    second = flag_set.parse(["--secure-port=3"])
+    assert (second.secure_port, second.names, second.dry_run) == (3, ["a"], False)
+
+
+def test_a_default_follows_the_release_and_not_the_time_of_import(monkeypatch: pytest.MonkeyPatch) -> None:
+    for release, grace_s in (("v1.31.0", 40), ("v1.32.0", 50)):
+        monkeypatch.setenv(version.VARIABLE, release)
+        assert controller_manager.flag_set().parse([]).node_monitor_grace_period == grace_s
+
+
+@pytest.mark.parametrize(
+    ("build", "not_flags"),
+    [
+        (apiserver.flag_set, set()),
+        (controller_manager.flag_set, set()),
+        (scheduler.flag_set, set()),
+        (proxy.flag_set, set()),
+        (coredns.flag_set, set()),
+        (lambda: kubelet.flag_set((1, 34)), set()),
+        (flag_table.flag_set, {"client_cert_allowed_cn"}),
+    ],
+)
+def test_every_attribute_of_a_server_is_a_flag_of_that_type(build: Any, not_flags: set[str]) -> None:
+    """mypy compares most declarations, but it cannot look into `option.added_by`."""
+    flag_set = build()
+    parsed = parsed_types([flag_set])
+    for name, kinds in annotated_types(flag_set.options_type).items():
+        if name not in not_flags:
+            assert parsed.get(name) == kinds, name
+
+
+def cobra_flag_sets(program: cobra.Program, path: list[cobra.Command]) -> Iterator[flags.FlagSet]:
+    yield program.flags(path)
+    for command in path[-1].commands:
+        yield from cobra_flag_sets(program, [*path, command])
+
+
+def test_the_options_of_etcdctl_are_the_flags_of_its_commands(monkeypatch: pytest.MonkeyPatch) -> None:
+    flag_sets: list[flags.FlagSet] = []
+
+    def collect(program: cobra.Program, words: list[str]) -> int:
+        flag_sets.extend(cobra_flag_sets(program, [program.root]))
+        return 0
+
+    monkeypatch.setattr(run, "run", collect)
+    monkeypatch.setenv("ETCDCTL_API", "3")
+    for release in ("3.4.23", "3.5.21", "3.6.5"):
+        monkeypatch.setenv("KUBETTE_ETCD_VERSION", release)
+        assert etcdctl.main([]) == 0
+        assert etcdutl.main([]) == 0
+    assert annotated_types(EtcdctlOptions) == parsed_types(flag_sets)
+
+
+def kubeadm_flag_sets(node: command_tree.Node) -> Iterator[flags.FlagSet]:
+    yield from kubeadm._flags(node)
+    for child in node.children.values():
+        yield from kubeadm_flag_sets(child)
+
+
+@pytest.mark.slow
+def test_the_options_of_kubeadm_are_the_flags_of_its_commands() -> None:
+    annotated = annotated_types(KubeadmOptions)
+    for name in ("image_pull_policy", "image_pull_serial", "timeouts"):  # these come from the configuration file
+        del annotated[name]
+    assert annotated == parsed_types(kubeadm_flag_sets(kubeadm._tree()))
