@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.apimachinery import timestamps
+from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.containers import container_config
@@ -37,6 +38,7 @@ from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.cluster_time import ClusterClock
+from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
@@ -48,12 +50,10 @@ HOUSEKEEPING_S = 10.0
 
 
 class Agent:
-    """Built by app.py, which sets `workers`, `prober`, `statuses` and `measures` before anything runs."""
+    """Runs the pods of one node.
 
-    workers: PodWorkers
-    prober: Prober
-    statuses: StatusManager
-    measures: Measures
+    The pod workers, the status manager and the prober call back into the agent, so the agent creates them itself.
+    """
 
     def __init__(
         self,
@@ -70,6 +70,11 @@ class Agent:
         node: NodeState,
         groups: PodGroups,
         mirrors_changed: Callable[[], None],
+        *,
+        scope: Scope,
+        client: Client | None,
+        measures: Measures,
+        resync_s: float,
     ) -> None:
         self._cri, self._pods, self._runner, self._volumes, self._objects, self._inputs = cri, pods, runner, volumes, objects, inputs
         self._recorder, self._clock, self._release, self._features = recorder, clock, release, features
@@ -81,6 +86,10 @@ class Agent:
         self._allocations = Allocations(recorder, release)
         self._resizer = PodResizer(cri, runner, groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()
+        self.measures = measures
+        self.workers = PodWorkers(scope, self, resync_s, self.pod_finished, measures)
+        self.statuses = StatusManager(client, pods, clock, self.workers.is_finished, measures.terminated_containers)
+        self.prober = Prober(scope, cri, recorder, clock, self.runtime_of, self.probed, node_ip=node.addresses[0])
 
     # In and out
 

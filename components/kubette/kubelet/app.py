@@ -28,15 +28,12 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_workers import PodWorkers
 from kubette.kubelet.pods.recorder import EventRecorder
-from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.kubelet.sources import static_pods
 from kubette.kubelet.sources.mirror_pods import MirrorPods
 from kubette.kubelet.sources.pod_sources import ApiSource, FileSource
 from kubette.kubelet.sources.url_source import UrlSource
-from kubette.kubelet.status.status_manager import StatusManager
 from kubette.kubelet.upkeep.eviction_manager import EvictionManager
 from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 from kubette.kubelet.upkeep.log_rotation import LogRotation
@@ -102,7 +99,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     pods = PodManager()
     services = Informer(client, resources.SERVICES) if client else None
 
-    # The parts refer to each other through `agent`, which is complete before anything runs.
+    # The lambdas below call `agent`, which is created after the parts that it needs. Nothing runs before that.
     objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
     volumes = VolumeManager(settings.root_dir, TokenManager(client, clock), objects.of_pod, ClaimReader(client), node, metrics, recorder)
     inputs = ContainerInputs(settings, objects, services, recorder, node)
@@ -153,11 +150,11 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         node,
         groups,
         lambda: mirrors.poke() if mirrors else None,
+        scope=scope,
+        client=client,
+        measures=measures,
+        resync_s=settings.sync_frequency_s,
     )
-    agent.workers = PodWorkers(scope, agent, settings.sync_frequency_s, agent.pod_finished, measures)
-    agent.measures = measures
-    agent.statuses = StatusManager(client, pods, clock, agent.workers.is_finished, measures.terminated_containers)
-    agent.prober = Prober(scope, cri, recorder, clock, agent.runtime_of, agent.probed, node_ip=node.addresses[0])
     pleg = Pleg(cri, clock, agent.changed, measures)
     reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
     may_reference = static_pods.may_reference(settings.features)
