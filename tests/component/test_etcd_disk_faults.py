@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -272,10 +273,12 @@ def test_another_users_directory_is_refused(tmp_path: Path) -> None:
         pass
     setpriv = shutil.which("setpriv")
     assert setpriv is not None
-    as_nobody = [setpriv, "--reuid=65534", "--regid=65534", "--clear-groups", *etcd.program(OURS, "etcd")]
+    nobody = [setpriv, "--reuid=65534", "--regid=65534", "--clear-groups"]
+    as_nobody = [*nobody, *etcd.program(OURS, "etcd")]
     for folder in (tmp_path, *tmp_path.parents[:3]):
         os.chmod(folder, 0o755)
-    if subprocess.run([*as_nobody, "--version"], capture_output=True, check=False).returncode != 0:
+    # The condition must not run etcd itself: a broken etcd would then skip the test.
+    if subprocess.run([*nobody, sys.executable, "-c", "import kubette"], capture_output=True, check=False).returncode != 0:
         pytest.skip("another user may not read this checkout")
     member = Member(OURS, data, ports[0], ports[1], command=as_nobody)
     assert member.wait_exit() == 1

@@ -327,8 +327,8 @@ def test_compaction_and_version(server: Member) -> None:
 
 @on_both_servers
 def test_users_and_roles(server: Member) -> None:
-    if etcd.run(REAL, ["--endpoints", server.url, "user", "list"]).code:
-        pytest.skip("the server has no Auth service yet")
+    listed = etcd.run(REAL, ["--endpoints", server.url, "user", "list"])
+    assert listed.code == 0, listed.stderr
     both(
         server,
         ["user", "add", "PREu:pw"],

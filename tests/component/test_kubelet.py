@@ -4,7 +4,6 @@ import http.server
 import json
 import os
 import re
-import shutil
 import signal
 import ssl
 import subprocess
@@ -27,8 +26,7 @@ from kubette.cri import api_pb2, services
 KUBECTL = Path(sys.executable).with_name("kubectl")
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(shutil.which("etcd") is None, reason="no etcd on PATH (Debian: etcd-server)"),
-    pytest.mark.skipif(not KUBECTL.exists(), reason="no kubectl in the virtual environment"),
+    pytest.mark.needs("etcd", "kubectl"),
 ]
 TIMEOUT_S = 30.0
 NODE_IP = "127.0.0.7"

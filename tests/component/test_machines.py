@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import placeholder_init
+from harness import judges, placeholder_init
 from kubette.cli import down
 from kubette.machines import cgroups, client, layout, namespaces, network, processes, spec
 from kubette.stdx import descriptors
@@ -32,7 +32,7 @@ def launched(place: layout.Layout) -> None:
 def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[layout.Layout]:
     refusal = namespaces.probe()
     if refusal:
-        pytest.fail(refusal) if os.environ.get("CI") else pytest.skip(refusal)
+        judges.skip_outside_ci(refusal)
     # A long path on purpose: a socket's name has only 108 bytes.
     root = tmp_path_factory.mktemp("home") / ("long" * 25) / "test"
     root.mkdir(parents=True)
@@ -176,7 +176,7 @@ def test_a_paused_machine_stands_still_and_goes_on(place: layout.Layout) -> None
 
 def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_path: Path) -> None:
     if refusal := namespaces.probe():
-        pytest.skip(refusal)
+        judges.skip_outside_ci(refusal)
     place = layout.Layout(tmp_path / "lost")
     place.root.mkdir()
     cluster = spec.plan("lost", 1, 0, "v1.37.0")

@@ -8,6 +8,9 @@ import os
 import shutil
 import sys
 from pathlib import Path
+from typing import NoReturn
+
+import pytest
 
 _OURS = Path(sys.executable).parent
 UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")  # Kubernetes 1.34 and Helm, by scripts/test
@@ -40,6 +43,13 @@ def find(name: str) -> str | None:
         return shutil.which(name, path=str(_OURS)) or shutil.which(name)
     folders = [folder for folder in os.get_exec_path() if Path(folder).resolve() != _OURS.resolve()]
     return shutil.which(name, path=os.pathsep.join([str(UPSTREAM), *folders, "/usr/sbin", "/sbin"]))
+
+
+def skip_outside_ci(reason: str) -> NoReturn:
+    """Skip a test for something that this machine lacks. CI has it, so there the test fails instead."""
+    if os.environ.get("CI") == "true":
+        pytest.fail(reason, pytrace=False)
+    pytest.skip(reason)
 
 
 def missing(*names: str) -> str:

@@ -2,8 +2,6 @@
 
 import shutil
 
-import pytest
-
 from harness import judges
 from harness.cluster import Cluster
 
@@ -16,7 +14,7 @@ CERTIFICATES = {
 def install(cluster: Cluster, machine: str) -> None:
     program = judges.find("etcdctl")
     if program is None:
-        pytest.skip(judges.missing("etcdctl"))
+        judges.skip_outside_ci(judges.missing("etcdctl"))
     target = cluster.home / cluster.name / "machines" / machine / "usr/local/bin/etcdctl"
     if not target.exists():
         shutil.copy(program, target)
