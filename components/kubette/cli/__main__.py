@@ -9,6 +9,7 @@ import kubette
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base import version
 from kubette.component_base.flags import FlagError, HelpRequested, VersionRequested
+from kubette.stdx import linux_only
 
 # Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when it is called.
 COMMANDS = {
@@ -42,6 +43,9 @@ COMMANDS = {
 
 def main(argv: Sequence[str] | None = None) -> int:
     """kubette."""
+    if not linux_only.is_linux():
+        print(f"error: {linux_only.explanation()}", file=sys.stderr)
+        return 1
     words = sys.argv[1:] if argv is None else list(argv)
     if not words or words[0] in ("-h", "--help", "help"):
         print(_help())

@@ -1,0 +1,24 @@
+"""Tells users of other operating systems that kubette needs Linux, and how to get it.
+
+No dependency is installed on those systems, so this module imports only `sys`.
+"""
+
+import sys
+
+_SYSTEMS = {"darwin": "macOS", "win32": "Windows", "cygwin": "Windows", "msys": "Windows"}
+_REMEDIES = {
+    "macOS": "Run it in a Linux virtual machine made by Lima: brew install lima && limactl start {template}",
+    "Windows": "Run it in WSL 2: type `wsl --install`, then install kubette in the Linux shell that opens.",
+}
+
+
+def is_linux() -> bool:
+    return sys.platform == "linux"
+
+
+def explanation() -> str:
+    """Return two lines: what is wrong, and what to do."""
+    system = _SYSTEMS.get(sys.platform, sys.platform)
+    remedy = _REMEDIES.get(system, "Run it in a Linux virtual machine.")
+    template = __file__.removesuffix("stdx/linux_only.py") + "manifests/hosts/kubette.yaml"
+    return f"kubette needs Linux, and this computer runs {system}.\n{remedy.format(template=template)}"

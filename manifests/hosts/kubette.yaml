@@ -1,0 +1,39 @@
+# A Linux virtual machine for kubette on macOS, made by Lima (https://lima-vm.io):
+#
+#   limactl start kubette.yaml
+#   limactl shell kubette
+#
+# Lima forwards the API server's port and the node ports to 127.0.0.1 of the Mac.
+minimumLimaVersion: 2.0.0
+
+base:
+  - template:_images/debian-13
+  - template:_default/mounts
+
+cpus: 4
+memory: 4GiB
+
+# kubette brings its own container runtime.
+containerd:
+  system: false
+  user: false
+
+provision:
+  - mode: system
+    script: |
+      #!/bin/bash
+      set -eux -o pipefail
+      command -v pipx && exit 0
+      export DEBIAN_FRONTEND=noninteractive
+      apt-get update
+      apt-get install -y curl git uidmap python3-venv pipx
+
+probes:
+  - script: |
+      #!/bin/bash
+      timeout 300s bash -c 'until command -v pipx; do sleep 3; done'
+    hint: The packages were not installed. See /var/log/cloud-init-output.log in the virtual machine.
+
+message: |
+  Open a shell with `limactl shell {{.Name}}`. Your home directory is visible there, read-only.
+  In a checkout of kubette, type `scripts/up`. Without one, install kubette with pipx and type `kubette up`.

@@ -1,0 +1,79 @@
+"""On macOS and Windows kubette installs without dependencies and says that it needs Linux; on Linux it finds a Python."""
+
+import os
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+from packaging.requirements import Requirement
+
+pytestmark = pytest.mark.slow
+
+ROOT = Path(__file__).parents[2]
+# A None in sys.modules makes the import fail, as it does on Windows.
+PRETEND = """
+import sys, types
+sys.path.insert(0, {source!r})
+sys.modules.update(dict.fromkeys(["fcntl", "termios", "pwd", "grp", "resource"]))
+import pytest
+sys.path[:] = [path for path in sys.path if "site-packages" not in path]
+sys.platform = {platform!r}
+import kubette.testing.plugin
+from kubette.cli.__main__ import main
+sys.exit(main(["up"]))
+"""
+
+
+def script(path: Path, body: str) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{body}\n")
+    path.chmod(0o755)
+
+
+def install(folder: Path, name: str = "install", **variables: str) -> subprocess.CompletedProcess[str]:
+    """Run a copy of the script, with `folder/bin` first on the PATH."""
+    checkout = folder / "checkout"
+    for part in ("scripts/up", "scripts/install", "pyproject.toml", "components/kubette/component_base/programs.py"):
+        (checkout / part).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / part, checkout / part)
+    environment = {"PATH": f"{folder}/bin:{os.defpath}", "HOME": str(folder), **variables}
+    return subprocess.run([checkout / "scripts" / name], env=environment, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize(("platform", "uname", "way"), [("darwin", "Darwin", "Lima"), ("win32", "MINGW64_NT", "WSL 2")])
+def test_the_command_and_the_script_say_how_to_get_linux(tmp_path: Path, platform: str, uname: str, way: str) -> None:
+    dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    markers = [Requirement(one).marker for one in dependencies]
+    assert all(marker and not marker.evaluate({"sys_platform": platform}) for marker in markers)
+
+    program = PRETEND.format(source=str(ROOT / "components"), platform=platform)
+    command = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    script(tmp_path / "bin/uname", f"echo {uname}")
+    for done in (command, install(tmp_path, "up")):
+        problem, remedy = done.stderr.splitlines()
+        assert done.returncode == 1
+        assert problem.startswith("error: kubette needs Linux")
+        assert way in remedy
+    if platform == "darwin":
+        assert Path(command.stderr.split()[-1]).is_file()
+
+
+def test_a_python_that_cannot_work_is_named(tmp_path: Path) -> None:
+    assert "Install Python 3.11 to 3.14" in install(tmp_path, PYTHON="/bin/false").stderr
+
+
+def test_after_a_failure_with_a_new_python_another_can_be_used(tmp_path: Path) -> None:
+    for name, verdict in {"3.99": "new", "3.14": "proven"}.items():
+        body = f"""case "$1 $2" in
+            -c*) echo {verdict} ;;
+            --version*) echo Python {name} ;;
+            "-m venv") mkdir -p "$4/bin" && cp "$0" "$4/bin/python" ;;
+            "-m pip") [ {verdict} = proven ] ;;
+        esac"""
+        script(tmp_path / f"bin/python{name}", body)
+    failed = install(tmp_path, PYTHON="python3.99")
+    assert "no wheel for Python 3.99 on this system yet. Install Python 3.11 to 3.14" in failed.stderr
+    assert install(tmp_path, PYTHON="python3.14").returncode == 0
