@@ -27,7 +27,7 @@ from harness.ports import free_ports
 from harness.raw_http2 import RawClient
 from kubette.component_base.flags import FlagError
 from kubette.etcd.options import config, config_sources, flag_table
-from kubette.etcd.rim import http2
+from kubette.etcd.serving import http2
 from kubette.etcd.state import membership
 from kubette.etcd.state.apply import empty_state
 from kubette.etcd.storage import bbolt, snapshotter

@@ -96,7 +96,7 @@ async def connected(url: str) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
 
 
 def _grpc_frames(path: bytes, body: bytes) -> bytes:
-    from kubette.etcd.rim import hpack, http2
+    from kubette.etcd.serving import hpack, http2
 
     block = hpack.encode([(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")])
     parts = [http2.PREFACE, http2.frame(http2.SETTINGS, 0, 0, b""), http2.frame(http2.HEADERS, http2.END_HEADERS, 1, block)]

@@ -15,7 +15,7 @@ from harness.etcd_cluster import WAIT_S, Cluster
 from harness.etcd_processes import OURS
 from harness.ports import free_ports
 from harness.raw_http2 import RawClient
-from kubette.etcd.rim import http2
+from kubette.etcd.serving import http2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.reflection_pb2 import ServerReflectionRequest
 

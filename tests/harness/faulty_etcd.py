@@ -32,7 +32,7 @@ POINTS = {
     "snapshot recorded": "kubette.etcd.storage.wal:Wal.save_snapshot",
     "apply": "kubette.etcd.member.server:Server.apply",
     "conf change": "kubette.etcd.member.server:Server._apply_conf_change",
-    "answer": "kubette.etcd.rim.grpc:Call.answer",
+    "answer": "kubette.etcd.serving.grpc:Call.answer",
     "messages": "kubette.etcd.peers.transport:Transport.send",
     "snapshot capture": "kubette.etcd.storage.snapshotter:capture",
     "database write": "kubette.etcd.storage.snapshotter:write_database",

@@ -3,7 +3,7 @@
 import asyncio
 import struct
 
-from kubette.etcd.rim import hpack, http2
+from kubette.etcd.serving import hpack, http2
 
 WAIT_S = 30.0
 

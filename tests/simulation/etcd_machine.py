@@ -1,6 +1,6 @@
 """A machine with one member on it: the disk outlives the process; the process is etcd's own classes, on a virtual loop, clock, disk and network.
 
-What stands at the rim is replaced: the listeners by direct calls of the services' methods, the peer transport by datagrams of encoded messages.
+The I/O is replaced: the listeners by direct calls of the services' methods, the peer transport by datagrams of encoded messages.
 """
 
 import asyncio
@@ -20,7 +20,6 @@ from kubette.etcd.member.snapshots import ReplayingError
 from kubette.etcd.options import config, flag_table
 from kubette.etcd.peers import peer_errors
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim.http1 import Request
 from kubette.etcd.services import watch as watch_service
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.http import Questions
@@ -28,6 +27,7 @@ from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import Lease
 from kubette.etcd.services.maintenance import Maintenance
 from kubette.etcd.services.watch import Watch
+from kubette.etcd.serving.http1 import Request
 from kubette.etcd.state import membership
 from kubette.etcd.storage import raft_codec, snapshotter, wal
 from kubette.etcd_api import rpc_pb2 as pb
@@ -465,7 +465,7 @@ def _finish(future: "asyncio.Future[Any]", result: Any) -> None:
 
 
 class ServerStream:
-    """The server's end of a stream (a rim.grpc.MessageStream). What is sent waits until the client has read it."""
+    """The server's end of a stream (a serving.grpc.MessageStream). What is sent waits until the client has read it."""
 
     def __init__(self, machine: Machine, back: Pipe, deliver: Callable[[bytes], object], slowness_s: Callable[[], float]) -> None:
         self.machine = machine

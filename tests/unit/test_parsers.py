@@ -46,7 +46,7 @@ from kubette.raft.messages import Entry, HardState
 from kubette.runtime import spdy
 from kubette.runtime.stand_ins import web_server
 from kubette.stdx import go_yaml, saved_text
-from unit.etcd import test_rim as http2_peer
+from unit.etcd import test_serving as http2_peer
 from unit.runtime import test_spdy as spdy_peer
 from unit.runtime import test_websocket as websocket_peer
 

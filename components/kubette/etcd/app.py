@@ -24,9 +24,6 @@ from kubette.etcd.peers.corruption import Checker
 from kubette.etcd.peers.snapshot_transfer import Arrivals
 from kubette.etcd.peers.transport import Transport
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim import http1, listener
-from kubette.etcd.rim.grpc import Call, GrpcHandler
-from kubette.etcd.rim.http2 import Settings
 from kubette.etcd.services import metrics, network_metrics, origin, pprof
 from kubette.etcd.services.auth import Auth
 from kubette.etcd.services.cluster import Cluster
@@ -45,6 +42,9 @@ from kubette.etcd.services.v2_keys import V2Keys
 from kubette.etcd.services.v2_members import V2Members
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
+from kubette.etcd.serving import http1, listener
+from kubette.etcd.serving.grpc import Call, GrpcHandler
+from kubette.etcd.serving.http2 import Settings
 from kubette.etcd.storage import wal
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
@@ -144,8 +144,8 @@ class _Port:
             tls_contexts.tell_failures(context, endpoint)
         self._scope = scope
         self._config = config
-        doorman = tls_contexts.Doorman(files, endpoint, check_address=endpoint == "peer")
-        self._doorman = doorman if doorman.is_needed else None
+        verifier = tls_contexts.ClientVerifier(files, endpoint, check_address=endpoint == "peer")
+        self._verifier = verifier if verifier.is_needed else None
 
     async def listen(
         self,
@@ -164,7 +164,7 @@ class _Port:
             http,
             self._scope,
             streams_body=streams_body,
-            gatekeeper=self._doorman if url.startswith(("https", "unixs")) else None,
+            gatekeeper=self._verifier if url.startswith(("https", "unixs")) else None,
             reuse_port=self._config.reuse_port,
             later=later,
             max_request_bytes=self._config.max_request_bytes,

@@ -90,7 +90,7 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
 
 
 def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
-    """Who may not call this member is not called either, as upstream has it: he would get in by the other door."""
+    """Refuse to dial a peer that may not connect to this member, as upstream does. It would get a connection that way."""
 
     class Checked(tls.Connection):
         def do_handshake(self) -> None:
@@ -101,7 +101,7 @@ def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
     context.sslobject_class = Checked
 
 
-class Doorman:
+class ClientVerifier:
     """Looks at the certificate of each new connection of one side, after the handshake."""
 
     def __init__(self, files: Tls, endpoint: str, check_address: bool) -> None:
@@ -217,3 +217,6 @@ def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
 def _remote(transport: asyncio.BaseTransport) -> str:
     name = transport.get_extra_info("peername")
     return str(name[0]) if isinstance(name, tuple) else str(name or "")
+
+
+Doorman = ClientVerifier  # its former name

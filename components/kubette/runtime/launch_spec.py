@@ -1,6 +1,6 @@
 """Pure: what the launcher is told: a CRI configuration and an image in, one JSON-able dict out (the OCI runtime specification's place).
 
-Kept apart from the runtime's rim so that every rule about namespaces, users, capabilities and paths is a plain function of its input.
+Kept apart from the runtime's I/O so that every rule about namespaces, users, capabilities and paths is a plain function of its input.
 """
 
 import posixpath

@@ -12,7 +12,7 @@ from aiohttp import web
 
 from harness.pki import Authority
 from kubette.component_base import http_server, tls, tls_port
-from kubette.etcd.rim import http1, listener
+from kubette.etcd.serving import http1, listener
 from kubette.stdx.tasks import Scope
 
 NEVER_S = 30.0

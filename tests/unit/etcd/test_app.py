@@ -14,7 +14,7 @@ from kubette.etcd.options import config, flag_table
 from kubette.etcd.peers.snapshot_transfer import Arrivals
 from kubette.etcd.peers.transport import Transport
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim.http1 import ClientReader, Request, Response
+from kubette.etcd.serving.http1 import ClientReader, Request, Response
 from kubette.etcd.state.apply import empty_state
 from kubette.etcd.storage.wal import WalError
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from kubette.component_base.metrics import Registry
-from kubette.etcd.rim import http1
-from kubette.etcd.rim.grpc import MessageStream, Method
-from kubette.etcd.rim.listener import Sniffer, listen
 from kubette.etcd.services import json_gateway
 from kubette.etcd.services.json_gateway import JsonGateway
 from kubette.etcd.services.v2_keys import V2Keys
+from kubette.etcd.serving import http1
+from kubette.etcd.serving.grpc import MessageStream, Method
+from kubette.etcd.serving.listener import Sniffer, listen
 from kubette.etcd.state.v2_store import V2Store
 from kubette.etcd_api import rpc_pb2, v3lock_pb2
 from kubette.stdx.clock import SYSTEM_CLOCK

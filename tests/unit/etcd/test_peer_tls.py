@@ -18,7 +18,7 @@ from harness.pki import Authority, Issued
 from kubette.etcd.options import config, flag_table
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_http, peer_identity
-from kubette.etcd.tls_contexts import Doorman, client_context, server_context
+from kubette.etcd.tls_contexts import ClientVerifier, client_context, server_context
 
 ADDRESS = "192.0.2.7"
 
@@ -87,9 +87,9 @@ async def test_a_member_may_be_known_by_the_name_of_its_address(
 ) -> None:
     monkeypatch.setattr(socket, "gethostbyaddr", lambda address: (known_as, [], [address]))
     caller = connected(authority, authority.issue("member", names=["*.example"]))
-    doorman = Doorman(Tls("cert", "key"), "peer", check_address=True)
-    assert doorman.refusal(caller) is None
-    reason = await doorman.looked_up(caller)
+    verifier = ClientVerifier(Tls("cert", "key"), "peer", check_address=True)
+    assert verifier.refusal(caller) is None
+    reason = await verifier.looked_up(caller)
     assert reason == ("" if is_in else f'tls: "{ADDRESS}" does not match any of DNSNames ["*.example"]')
 
 
@@ -128,6 +128,6 @@ def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) 
     issued = authority.issue("member", names=["m1.example"])
     caller = connected(authority, issued)
     for serial, is_in in ((issued.serial, False), (issuer, False), (1, True)):
-        doorman = Doorman(Tls("cert", "key", crl_file=authority.revoke(Issued("", "", serial))), "client", check_address=False)
-        reason = doorman.refusal(caller)
+        verifier = ClientVerifier(Tls("cert", "key", crl_file=authority.revoke(Issued("", "", serial))), "client", check_address=False)
+        reason = verifier.refusal(caller)
         assert reason == ("" if is_in else f"transport: certificate serial {serial:040x} revoked")

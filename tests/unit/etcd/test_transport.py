@@ -17,8 +17,8 @@ from kubette.etcd.peers import peer_http, peer_snapshots
 from kubette.etcd.peers.snapshot_transfer import Arrivals
 from kubette.etcd.peers.transport import PIPELINE_PATH, Transport
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim import tcp
-from kubette.etcd.rim.http1 import ClientReader, Request
+from kubette.etcd.serving import tcp
+from kubette.etcd.serving.http1 import ClientReader, Request
 from kubette.etcd.state.apply import empty_state
 from kubette.etcd.state.membership import Member
 from kubette.etcd.storage import raft_codec

@@ -13,7 +13,7 @@ from kubette.component_base import logs
 from kubette.etcd.member import passwords
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.departure import Departure
-from kubette.etcd.member.lease_keeper import LeaseKeeper
+from kubette.etcd.member.lease_expiry import LeaseExpirer
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.linearizable_reads import LinearizableReads
 from kubette.etcd.member.measures import Measures
@@ -76,7 +76,7 @@ class Server:
         self.measures = Measures(clock.monotonic)
         self.callers = Callers(state, clock, self.linearizable)
         self.proposals = Proposals(member_id, state, limits, clock, self.callers, lambda: bool(self.lead), rng)
-        self.leases = LeaseKeeper(state, clock, self.proposals, election_s)
+        self.leases = LeaseExpirer(state, clock, self.proposals, election_s)
         self.reads = LinearizableReads(
             state, clock, self.measures, limits.request_timeout_s, self.proposals.next_id, lambda context: self.raft.read_index(context)
         )

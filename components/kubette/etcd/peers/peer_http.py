@@ -5,7 +5,7 @@ import ssl
 from collections.abc import AsyncIterator, Mapping
 from urllib.parse import urlsplit
 
-from kubette.etcd.rim import http1, tcp
+from kubette.etcd.serving import http1, tcp
 
 DIAL_TIMEOUT_S = 2.0  # upstream's: a second, and the election timeout, which is one by default
 HANDSHAKE_TIMEOUT_S = 10.0

@@ -26,7 +26,7 @@ from kubette.etcd.peers.snapshot_transfer import (
     Outgoing,
     make_durable,
 )
-from kubette.etcd.rim.http1 import BODY_TIMEOUT_S, BadRequest, ChunkedBody, Request, Response
+from kubette.etcd.serving.http1 import BODY_TIMEOUT_S, BadRequest, ChunkedBody, Request, Response
 from kubette.etcd.storage import raft_codec, snapshotter
 from kubette.raft.messages import Message, MessageType
 

@@ -25,7 +25,7 @@ from kubette.etcd.peers.peer import Caller, Outlet, Peer
 from kubette.etcd.peers.peer_snapshots import PeerSnapshots
 from kubette.etcd.peers.snapshot_transfer import TRANSFER_HEADER, Arrivals
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim.http1 import BadRequest, Request, Response
+from kubette.etcd.serving.http1 import BadRequest, Request, Response
 from kubette.etcd.state import membership
 from kubette.etcd.state.membership import Member
 from kubette.etcd.storage import raft_codec

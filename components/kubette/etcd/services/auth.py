@@ -9,7 +9,7 @@ from typing import Any
 from kubette.etcd import version
 from kubette.etcd.member import passwords
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.grpc import Method
+from kubette.etcd.serving.grpc import Method
 from kubette.etcd.state.auth import Caller
 from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from kubette.etcd import url_rules
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.grpc import Method
+from kubette.etcd.serving.grpc import Method
 from kubette.etcd.state import membership, reconfiguration
 from kubette.etcd.state.membership import Member, MembershipError
 from kubette.etcd.wire import bytes_field

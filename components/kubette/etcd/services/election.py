@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
-from kubette.etcd.rim.grpc import MessageStream, Method
 from kubette.etcd.services import session
 from kubette.etcd.services.session import Sessions
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd_api import rpc_pb2
 from kubette.etcd_api import v3election_pb2 as pb
 from kubette.etcd_api.errors import Code, RpcError, Spec, error

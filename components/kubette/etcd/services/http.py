@@ -12,9 +12,9 @@ from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
 from kubette.etcd.peers import peer_errors
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.rim.http1 import Request, Response
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.lease import Lease
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.state import membership
 from kubette.etcd.storage import storage_version
 from kubette.etcd.wire import bytes_field

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from kubette.etcd.rim.grpc import MessageStream, Method
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.health_pb2 import HealthCheckRequest, HealthCheckResponse
 

@@ -11,9 +11,9 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from http import HTTPStatus
 from typing import Any
 
-from kubette.etcd.rim.grpc import Method
-from kubette.etcd.rim.hpack import Header
-from kubette.etcd.rim.http1 import BadRequest, Request, Response, read_chunks, write_response
+from kubette.etcd.serving.grpc import Method
+from kubette.etcd.serving.hpack import Header
+from kubette.etcd.serving.http1 import BadRequest, Request, Response, read_chunks, write_response
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.stdx.tasks import Scope
 
@@ -212,7 +212,7 @@ def _syntax_error(error: ValueError, body: bytes) -> str:
 
 
 class _HttpStream:
-    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way. Looks like rim.grpc's Call to a method."""
+    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way. Looks like serving.grpc's Call to a method."""
 
     def __init__(self, codec: _Codec, metadata: list[Header]) -> None:
         self.metadata = metadata

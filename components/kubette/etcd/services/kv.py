@@ -6,8 +6,8 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.grpc import Method
 from kubette.etcd.services import slow_reads
+from kubette.etcd.serving.grpc import Method
 from kubette.etcd.state import auth
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.grpc import MessageStream, Method
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd.state import auth
 from kubette.etcd.state.lessor import MAX_TTL_S, LeaseNotFoundError
 from kubette.etcd.wire import bytes_field, int_field

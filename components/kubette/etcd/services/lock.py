@@ -1,7 +1,7 @@
 """The Lock service: a name is held by one at a time, as long as its lease lives."""
 
-from kubette.etcd.rim.grpc import Method
 from kubette.etcd.services.session import Sessions
+from kubette.etcd.serving.grpc import Method
 from kubette.etcd_api import v3lock_pb2 as pb
 
 

@@ -10,7 +10,7 @@ import google_crc32c
 
 from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
-from kubette.etcd.rim.grpc import MessageStream, Method
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd.storage import snapshotter
 from kubette.etcd.version import is_before
 from kubette.etcd.wire import bytes_field, int_field

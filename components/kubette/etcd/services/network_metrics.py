@@ -6,7 +6,7 @@ from kubette.component_base import logs
 from kubette.component_base.metrics import Histogram, Registry, Table
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.transport import Transport
-from kubette.etcd.rim.grpc import Call, GrpcHandler
+from kubette.etcd.serving.grpc import Call, GrpcHandler
 from kubette.etcd_api.errors import Code
 
 log = logs.logger(__name__)

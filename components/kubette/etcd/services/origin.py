@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kubette.etcd.rim.http1 import Handler, Request, Response
+from kubette.etcd.serving.http1 import Handler, Request, Response
 
 _METHODS = "POST, GET, OPTIONS, PUT, DELETE"
 _HEADERS = "accept, content-type, authorization"

@@ -7,7 +7,7 @@ import traceback
 from urllib.parse import parse_qs
 
 from kubette.component_base import process_title
-from kubette.etcd.rim.http1 import Request, Response
+from kubette.etcd.serving.http1 import Request, Response
 
 _ROOT = "/debug/pprof"
 _TEXT = {"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"}

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import parse_qs
 
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.http1 import Request, Response
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.storage.log_requests import request_of
 from kubette.raft.messages import Entry, EntryType
 

@@ -5,10 +5,10 @@ from typing import Any, TypeVar
 from urllib.parse import unquote
 
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.http1 import Request, Response
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.v2_http import answer, not_allowed, refusal
 from kubette.etcd.services.v2_users import V2Users
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.state import v2_auth
 from kubette.etcd.state.v2_auth import Changes, Role, User, V2AuthError
 from kubette.etcd.state.v2_store import V2Error, clean

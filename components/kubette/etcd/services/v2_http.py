@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.http1 import Request, Response
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.state.v2_store import DIR_NOT_EMPTY, KEY_NOT_FOUND, NODE_EXIST, NOT_FILE, RAFT_INTERNAL, TEST_FAILED, UNAUTHORIZED, V2Error
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request

@@ -8,10 +8,10 @@ from urllib.parse import parse_qsl, unquote
 
 from kubette.component_base.metrics import Registry
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.http1 import Request, Response
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.v2_http import line
 from kubette.etcd.services.v2_users import V2Users
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.state import v2_apply
 from kubette.etcd.state.v2_store import (
     INDEX_NAN,

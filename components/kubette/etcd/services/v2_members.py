@@ -5,11 +5,11 @@ from typing import Any
 from kubette.etcd import url_rules
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.append_traffic import AppendTraffic
-from kubette.etcd.rim.http1 import Request, Response
 from kubette.etcd.services import v2_http
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.v2_http import answer, not_allowed, refusal
 from kubette.etcd.services.v2_users import V2Users
+from kubette.etcd.serving.http1 import Request, Response
 from kubette.etcd.state.membership import Member
 from kubette.etcd.state.v2_store import time_text
 from kubette.etcd_api import errors

@@ -8,8 +8,8 @@ from typing import Any
 from kubette.component_base import logs
 from kubette.etcd.member import passwords
 from kubette.etcd.member.server import Server
-from kubette.etcd.rim.http1 import Request
 from kubette.etcd.services import v2_http
+from kubette.etcd.serving.http1 import Request
 from kubette.etcd.state import v2_auth
 from kubette.etcd.state.v2_auth import EVERYTHING, GUEST, ROOT, Changes, Role, User, V2AuthError
 from kubette.etcd.state.v2_store import KEY_NOT_FOUND, NODE_EXIST, V2Error

@@ -12,7 +12,7 @@ from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc import revision
 from kubette.etcd.mvcc.store import Change
 from kubette.etcd.mvcc.watchers import Watcher
-from kubette.etcd.rim.grpc import MessageStream, Method
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb

@@ -9,7 +9,7 @@ Several events of one revision arrive in one response; subscribers are woken onc
 
 The stream cannot stay behind: when it is, writers wait for it (`keep_pace`), and a read waits for as long as it moves.
 
-An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are looked up again (`landmark`) before
+An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are looked up again (`history_fingerprint`) before
 anything that follows is believed. If they are not there, every subscriber lists again and its watchers are told 410: what they know did not happen.
 """
 
@@ -24,7 +24,7 @@ from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import FUTURE_REV, Code
 from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
-from kubette.kube_apiserver.storage.landmark import Landmark
+from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.storage.values import Sealed
 
@@ -73,7 +73,7 @@ class Feed:
         self._sequence = 0
         self._probe_sent: asyncio.Future[int] | None = None
         self._probe_next: asyncio.Future[int] | None = None
-        self._landmark = Landmark()
+        self._fingerprint = HistoryFingerprint()
         self._cluster_id = 0
         self._watcher: Watcher | None = None
         self._resumed = asyncio.Event()
@@ -106,7 +106,7 @@ class Feed:
                     async for response in watcher:
                         events: Sequence[kv_pb2.Event] = response.events
                         if events:
-                            self._landmark.remember(events)  # as they are in etcd, which is asked for them again
+                            self._fingerprint.remember(events)  # as they are in etcd, which is asked for them again
                             if self._is_sealed:
                                 events = [await self._opened(event) for event in events]
                         self._deliver(events, int(response.header.revision))
@@ -123,7 +123,7 @@ class Feed:
     async def _created(self, response: pb.WatchResponse) -> None:
         """The watch was opened, for the first time or again. Raises Rewound when the server has another history than the one followed so far."""
         self._check_cluster(response.header.cluster_id)
-        for question in self._landmark.questions():
+        for question in self._fingerprint.questions():
             try:
                 answer = await self._client.range(question.key, revision=question.revision)
             except EtcdError as error:
@@ -149,7 +149,7 @@ class Feed:
                 await asyncio.sleep(1)
         self.revision = int(answer.header.revision)
         self._cluster_id = answer.header.cluster_id
-        self._landmark.forget()
+        self._fingerprint.forget()
         for subscriber in list(self._subscribers.values()):
             subscriber.reset()
         for act in self._when_reset:

@@ -1,7 +1,7 @@
 """What is remembered of etcd's history against histories that go on, end earlier, or are others."""
 
 from kubette.etcd_api import kv_pb2
-from kubette.kube_apiserver.storage.landmark import Landmark
+from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 
 Change = tuple[str, str | None]  # key and value; None deletes
 
@@ -24,10 +24,10 @@ def read(history: list[Change], key: bytes, revision: int) -> list[kv_pb2.KeyVal
 
 
 def follows(seen: list[Change], now: list[Change]) -> bool:
-    landmark = Landmark()
+    fingerprint = HistoryFingerprint()
     for at, (key, value) in enumerate(seen, 1):
-        landmark.remember([event(key, value, at)])
-    return all(question.is_ours(read(now, question.key, question.revision)) for question in landmark.questions())
+        fingerprint.remember([event(key, value, at)])
+    return all(question.is_ours(read(now, question.key, question.revision)) for question in fingerprint.questions())
 
 
 PAST: list[Change] = [("a", "1"), ("b", "1")]
@@ -49,8 +49,8 @@ def test_another_history_is_told_apart_though_it_is_as_long_and_changed_the_same
 
 
 def test_nothing_is_asked_after_it_was_forgotten() -> None:
-    landmark = Landmark()
-    landmark.remember([event("a", "1", 1), event("a", None, 2)])
-    assert landmark.questions()
-    landmark.forget()
-    assert not landmark.questions()
+    fingerprint = HistoryFingerprint()
+    fingerprint.remember([event("a", "1", 1), event("a", None, 2)])
+    assert fingerprint.questions()
+    fingerprint.forget()
+    assert not fingerprint.questions()

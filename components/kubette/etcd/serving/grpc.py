@@ -1,4 +1,4 @@
-"""gRPC over the HTTP/2 rim: methods take and give message bytes; statuses go into trailers.
+"""gRPC over the HTTP/2 server: methods take and give message bytes; statuses go into trailers.
 
 A unary method returns bytes, a future of bytes, or a coroutine of bytes: the first two cost no task. A streaming method is a
 coroutine that gets a `MessageStream`. RpcError becomes the status; anything else is logged and becomes INTERNAL.
@@ -14,9 +14,9 @@ from urllib.parse import quote
 from google.protobuf.message import DecodeError
 
 from kubette.component_base import logs
-from kubette.etcd.rim import hpack
-from kubette.etcd.rim.hpack import Header
-from kubette.etcd.rim.http2 import Settings, Stream
+from kubette.etcd.serving import hpack
+from kubette.etcd.serving.hpack import Header
+from kubette.etcd.serving.http2 import Settings, Stream
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.stdx.tasks import Scope
 

@@ -17,7 +17,7 @@ LEASE_REVOKE_BATCH = 500  # upstream revokes at most 1000 leases a second
 SKIP_S_MIN = 1.0  # TTLs are whole seconds, and a skip walks all leases
 
 
-class LeaseKeeper:
+class LeaseExpirer:
     """`wake` is set when a lease may end sooner than was known."""
 
     def __init__(self, state: State, clock: Clock, proposals: Proposals, election_s: float) -> None:
@@ -75,3 +75,6 @@ class LeaseKeeper:
                 self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString()).add_done_callback(unawaited)
             except RpcError as error:
                 log.v(1, "Could not expire keys of the v2 store yet", err=error)
+
+
+LeaseKeeper = LeaseExpirer  # its former name

@@ -22,7 +22,7 @@ class Question:
     is_ours: Callable[[Found], bool]
 
 
-class Landmark:
+class HistoryFingerprint:
     """The last event seen, and the last put among them: a deletion leaves nothing that could be recognised."""
 
     def __init__(self) -> None:
@@ -50,3 +50,6 @@ class Landmark:
             asked.append(Question(deletion.key, deletion.mod_revision, lambda found: not found))
             asked.append(Question(deletion.key, deletion.mod_revision - 1, lambda found: len(found) == 1))
         return asked
+
+
+Landmark = HistoryFingerprint  # its former name

@@ -10,8 +10,8 @@ from hpack import Encoder
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.etcd.rim import hpack, http2
-from kubette.etcd.rim.grpc import Call, GrpcHandler, MessageStream, Method
+from kubette.etcd.serving import hpack, http2
+from kubette.etcd.serving.grpc import Call, GrpcHandler, MessageStream, Method
 from kubette.etcd_api import errors
 from kubette.stdx.tasks import Scope
 

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 from kubette.component_base import tls_port
 from kubette.component_base.run import StartupError
-from kubette.etcd.rim import http1, tcp
-from kubette.etcd.rim.http2 import PREFACE, Connection, Handler
+from kubette.etcd.serving import http1, tcp
+from kubette.etcd.serving.http2 import PREFACE, Connection, Handler
 from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
