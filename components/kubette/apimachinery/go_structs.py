@@ -124,5 +124,6 @@ def difference(old: Object, new: Object, struct: str) -> str:
     """What changed, to follow the text of an error."""
     import difflib
 
-    before, after = (printed(value, struct).text(indent=1).split("\n") for value in (old, new))
+    before = printed(old, struct).text(indent=1).split("\n")
+    after = printed(new, struct).text(indent=1).split("\n")
     return "".join(f"\n{line}" for line in list(difflib.unified_diff(before, after, lineterm=""))[2:]) + "\n"

@@ -94,7 +94,8 @@ class _Body:
 
     def _choice(self, condition: str, enters: bool) -> Text:
         declared = _DECLARED.fullmatch(condition)
-        value, (body, other) = _pipeline(declared[3] if declared else condition), self._branches()
+        value = _pipeline(declared[3] if declared else condition)
+        (body, other) = self._branches()
 
         def fill(here: Here) -> str:
             found = value(here)
@@ -105,7 +106,8 @@ class _Body:
 
     def _loop(self, over: str) -> Text:
         declared = _DECLARED.fullmatch(over)
-        value, (body, other) = _pipeline(declared[3] if declared else over), self._branches()
+        value = _pipeline(declared[3] if declared else over)
+        (body, other) = self._branches()
 
         def fill(here: Here) -> str:
             found = value(here)
@@ -160,7 +162,8 @@ def _declaration(name: str, value: Value) -> Text:
 
 def _pipeline(text: str) -> Value:
     """Commands joined by `|`: the last argument of each is what the one before gave."""
-    tokens, end = [], 0
+    tokens = []
+    end = 0
     while match := _TOKEN.match(text, end):
         tokens.append((str(match.lastgroup), match[str(match.lastgroup)]))
         end = match.end()
@@ -180,7 +183,8 @@ def _commands(tokens: Tokens) -> tuple[Value, Tokens]:
     value: Value | None = None
     while True:
         operands: list[Value] = [] if value is None else [value]
-        function, first = "", True
+        function = ""
+        first = True
         while tokens and tokens[0][1] not in ("|", ")"):
             kind, word = tokens.pop(0)
             if first and kind == "word" and word in FUNCTIONS:

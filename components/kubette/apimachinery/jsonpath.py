@@ -49,7 +49,8 @@ def _own_errors() -> Iterator[None]:
 
 def _parts(template: str) -> list[tuple[str, bool]]:
     """Text (True) and expressions (False)."""
-    found, end = [], 0
+    found = []
+    end = 0
     for match in _PART.finditer(template):
         found += [(template[end : match.start()], True), (match[1].strip(), False)]
         end = match.end()
@@ -96,7 +97,8 @@ def _literal(text: str) -> Any:
 def look_up(path: str, here: Any, root: Any) -> Values:
     """The values at a path: `$` begins at the document, all others where one is."""
     values = [root if path.startswith("$") else here]
-    path, deep = path.lstrip("$@").strip(), False
+    path = path.lstrip("$@").strip()
+    deep = False
     end = 0
     for match in _STEP.finditer(path):
         if match.start() != end:
@@ -155,7 +157,8 @@ def _holds(condition: str, child: Any, root: Any) -> bool:
     compared = _COMPARISON.fullmatch(condition.strip())
     if compared is None:
         return bool(look_up(condition.strip(), child, root))
-    left, right = (_operand(compared[number], child, root) for number in (1, 3))
+    left = _operand(compared[1], child, root)
+    right = _operand(compared[3], child, root)
     try:
         return bool(left and right and _OPERATORS[compared[2]](left[0], right[0]))
     except TypeError:

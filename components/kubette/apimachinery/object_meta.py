@@ -46,7 +46,8 @@ def validate(obj: Object, namespaced: bool, name_check: Callable[[str], list[str
 
 def validate_update(obj: Object, old: Object, path: str = "metadata") -> list[FieldError]:
     """A changed object's metadata."""
-    metadata, old_metadata = obj.get("metadata") or {}, old.get("metadata") or {}
+    metadata = obj.get("metadata") or {}
+    old_metadata = old.get("metadata") or {}
     errors: list[FieldError] = []
     if old_metadata.get("deletionTimestamp"):
         added = [one for one in metadata.get("finalizers") or [] if one not in (old_metadata.get("finalizers") or [])]
@@ -143,7 +144,8 @@ def label_selector(selector: dict[str, Any] | None, path: str, *, allow_invalid_
         errors += [field_errors.invalid(match_labels, value, text) for text in names.label_value(value)]
     for index, requirement in enumerate(selector.get("matchExpressions") or []):
         where = child(child(path, "matchExpressions"), index)
-        operator, values = requirement.get("operator"), requirement.get("values") or []
+        operator = requirement.get("operator")
+        values = requirement.get("values") or []
         if operator in ("In", "NotIn"):
             if not values:
                 errors.append(field_errors.required(child(where, "values"), "must be specified when `operator` is 'In' or 'NotIn'"))

@@ -63,7 +63,8 @@ def _size(value: Any) -> int:
 
 
 def _operate(doc: Any, operation: dict[str, Any]) -> Any:
-    op, path = operation.get("op"), operation.get("path")
+    op = operation.get("op")
+    path = operation.get("path")
     if not isinstance(path, str):
         raise PatchError(f"{op} operation does not apply: doc is missing path: missing value")
     match op:
@@ -132,7 +133,8 @@ def _find(doc: Any, path: str, op: str) -> tuple[Any, str]:
     except PatchError:
         holder = None
     if not isinstance(holder, dict | list):
-        who, shown = "is" if op == "test" else "doc is", f'"{path}"' if op in ("add", "remove") else path
+        who = "is" if op == "test" else "doc is"
+        shown = f'"{path}"' if op in ("add", "remove") else path
         raise PatchError(f"{op} operation does not apply: {who} missing path: {shown}: missing value")
     return holder, _tokens(path, op)[-1]
 
@@ -336,7 +338,8 @@ def _ordered(merged: list[Any], order: list[Any], original: list[Any], merge_key
     own = sorted((item for item in merged if identity(item) not in wanted), key=lambda item: server.index(identity(item)))
     out: list[Any] = []
     while patched and own:
-        left, right = identity(own[0]), identity(patched[0])
+        left = identity(own[0])
+        right = identity(patched[0])
         first = left in server and right in server and server.index(left) < server.index(right)
         out.append(own.pop(0) if first else patched.pop(0))
     return [*out, *own, *patched]

@@ -46,10 +46,12 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
 
 def fields_of(data: bytes) -> Iterator[tuple[int, int | bytes]]:
     """(field number, value): integers for varints, bytes for everything else."""
-    at, end = 0, len(data)
+    at = 0
+    end = len(data)
     while at < end:
         tag, at = varint(data, at)
-        number, wire = tag >> 3, tag & 7
+        number = tag >> 3
+        wire = tag & 7
         if wire == 0:
             value, at = varint(data, at)
             yield number, value
@@ -125,7 +127,8 @@ class Decoder:
                 continue
             if number == 1:
                 given = {n: _text(v) for n, v in fields_of(value)}
-                api_version, kind = given.get(1) or api_version, given.get(2) or kind
+                api_version = given.get(1) or api_version
+                kind = given.get(2) or kind
             elif number == 2:
                 raw = value
         name = message_of(api_version, kind)
@@ -171,7 +174,8 @@ class Decoder:
         code, _, below = reference.partition(":")
         if not isinstance(raw, bytes):
             raise ProtobufError("proto: wrong wireType")
-        key, value = "", None
+        key = ""
+        value = None
         for number, part in fields_of(raw):
             if number == 1:
                 key = _text(part)
@@ -206,7 +210,8 @@ class Decoder:
     def _schema_or(self, other: str, raw: bytes, depth: int) -> Any:
         """A place in a JSON schema that holds a schema, or else a boolean, schemas or names."""
         parts = list(fields_of(raw))
-        first, second = ([value for number, value in parts if number == wanted] for wanted in (1, 2))
+        first = [value for number, value in parts if number == 1]
+        second = [value for number, value in parts if number == 2]
         schema, rest = (second, first) if other == "Bool" else (first, second)
         if schema:
             return self._value("m", JSON_SCHEMA, schema[-1], depth)

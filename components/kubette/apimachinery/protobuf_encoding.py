@@ -17,7 +17,10 @@ from kubette.apimachinery import protobuf, timestamps
 Object = dict[str, Any]
 Writer = Callable[[Any], bytes]
 
-_VARINT, _FIXED64, _SIZED = 0, 1, 2  # wire types
+# wire types
+_VARINT = 0
+_FIXED64 = 1
+_SIZED = 2
 _ONE_BYTE = tuple(bytes([value]) for value in range(0x80))
 _GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
 
@@ -39,7 +42,8 @@ def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
 def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes]) -> bytes:
     """The body of a list, out of messages that were made before."""
     numbers = {field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()}
-    parts, tag = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))], _tag(numbers["items"], _SIZED)
+    parts = [_sized(numbers["metadata"], _message("meta/v1.ListMeta", metadata))]
+    tag = _tag(numbers["items"], _SIZED)
     for item in items:
         parts += (tag, _varint(len(item)), item)
     return envelope(api_version, kind, b"".join(parts))
@@ -110,7 +114,8 @@ def _repeated(write: Writer, values: list[Any]) -> bytes:
 
 def _map(number: int, reference: str) -> Writer:
     code, _, below = reference.partition(":")
-    write_key, write_value = _single(1, "s", ""), _single(2, code, below)
+    write_key = _single(1, "s", "")
+    write_value = _single(2, code, below)
     return lambda entries: b"".join([_sized(number, write_key(key) + write_value(value)) for key, value in entries.items()])
 
 
@@ -119,7 +124,8 @@ def _single(number: int, code: str, reference: str) -> Writer:
         return functools.partial(_integer, number)
     if code == "d":
         return lambda value: _tag(number, _FIXED64) + struct.pack("<d", value)
-    tag, content_of = _tag(number, _SIZED), _content(code, reference)
+    tag = _tag(number, _SIZED)
+    content_of = _content(code, reference)
 
     def write(value: Any) -> bytes:
         content = content_of(value)

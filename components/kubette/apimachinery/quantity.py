@@ -94,14 +94,23 @@ def _parse(text: str) -> Quantity:
         if re.fullmatch(r"[+-]?[0-9.]+[eEinumkKMGTP]+[-+]?[0-9]*", text) and text.count(".") <= 1:
             raise ValueError("unable to parse quantity's suffix")
         raise ValueError(FORMAT_ERROR)
-    sign, whole, fraction, suffix = matched[1], matched[2] or "", matched[3] or "", matched[4] or ""
+    sign = matched[1]
+    whole = matched[2] or ""
+    fraction = matched[3] or ""
+    suffix = matched[4] or ""
     digits = int((whole + fraction) or "0")
     if suffix[:1] in ("e", "E") and len(suffix) > 1 and suffix != "Ei":
-        family, ten, two = DECIMAL_EXPONENT, min(max(int(suffix[1:]), -2 * _LENGTH_MAX), 64), 0
+        family = DECIMAL_EXPONENT
+        ten = min(max(int(suffix[1:]), -2 * _LENGTH_MAX), 64)
+        two = 0
     elif suffix in _BINARY_EXPONENT:
-        family, ten, two = BINARY_SI, 0, _BINARY_EXPONENT[suffix]
+        family = BINARY_SI
+        ten = 0
+        two = _BINARY_EXPONENT[suffix]
     else:
-        family, ten, two = DECIMAL_SI, _DECIMAL_EXPONENT[suffix], 0
+        family = DECIMAL_SI
+        ten = _DECIMAL_EXPONENT[suffix]
+        two = 0
     # digits * 10^(ten - len(fraction)) * 2^two, in nanos, rounded away from zero.
     exponent = ten - len(fraction) + 9
     amount = digits << two
@@ -117,12 +126,14 @@ def _canonical(quantity: Quantity) -> str:
         return "0"
     sign, size = ("-", -nanos) if nanos < 0 else ("", nanos)
     if quantity.format == BINARY_SI and size % _NANO == 0 and size >= 1024 * _NANO:
-        number, exponent = size // _NANO, 0
+        number = size // _NANO
+        exponent = 0
         while number % 1024 == 0 and exponent < 60:
             number //= 1024
             exponent += 10
         return f"{sign}{number}{_BINARY_SUFFIX[exponent]}"
-    number, exponent = size, -9
+    number = size
+    exponent = -9
     while number % 1000 == 0 and (exponent < 18 or quantity.format == DECIMAL_EXPONENT):
         number //= 1000
         exponent += 3

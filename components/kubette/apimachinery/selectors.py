@@ -308,7 +308,9 @@ def _unescape(value: str) -> str:
 
 
 def _split_terms(text: str) -> list[str]:
-    terms, current, escaped = [], "", False
+    terms = []
+    current = ""
+    escaped = False
     for char in text:
         if char == "," and not escaped:
             terms.append(current)

@@ -7,7 +7,8 @@ from datetime import UTC, datetime
 _RFC3339 = re.compile(r"(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:[Zz]|([+-])(\d\d):(\d\d))")
 
 # The years 1 to 9999 in UTC; an offset may lead out of them.
-_FIRST, _LAST = -62135596800, 253402300799
+_FIRST = -62135596800
+_LAST = 253402300799
 _WHOLE_LENGTH = len("2026-01-02T03:04:05Z")
 
 

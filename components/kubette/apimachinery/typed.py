@@ -114,7 +114,8 @@ def errors(value: Any, schema: Schema, path: str = "") -> list[str]:
 
 
 def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
-    found, seen = [], set()
+    found = []
+    seen = set()
     is_associative = _is_list(schema)
     for index, item in enumerate(items):
         element = str(index)
@@ -165,7 +166,8 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
     for name in (*before, *(name for name in after if name not in before)):
         field = _field(schema, name) if is_map else schema.items or ANY
         element = "f:" + name if is_map else name
-        one, other = before.get(name, _ABSENT), after.get(name, _ABSENT)
+        one = before.get(name, _ABSENT)
+        other = after.get(name, _ABSENT)
         one_added, one_modified, one_removed = _compare(one, other, field) if is_map else _compare_items(one, other, field)
         if one_added:
             added[element] = one_added
@@ -191,7 +193,8 @@ def _whole(value: Any, schema: Schema) -> Trie:
 
 def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
     """The items behind one path element, before and after."""
-    were, are = len(old) if old is not _ABSENT else 0, len(new) if new is not _ABSENT else 0
+    were = len(old) if old is not _ABSENT else 0
+    are = len(new) if new is not _ABSENT else 0
     if were <= 1 and are <= 1:
         return _compare(old[0] if were else _ABSENT, new[0] if are else _ABSENT, schema)
     if old == new:
@@ -250,8 +253,10 @@ def merge(live: Any, config: Any, schema: Schema) -> Any:
 
 def _merge_lists(live: list[Any], config: list[Any], schema: Schema) -> list[Any]:
     """Items that only the live list has stay where they were; the others come in the order of `config`, each once."""
-    theirs, ours = _elements(live, schema), _elements(config, schema)
-    known, named = _grouped(live, schema), set(ours)
+    theirs = _elements(live, schema)
+    ours = _elements(config, schema)
+    known = _grouped(live, schema)
+    named = set(ours)
     awaited = [element for element in ours if element in known]  # what both have and is not merged yet
     merged: set[str] = set()
     out: list[Any] = []

@@ -26,7 +26,8 @@ class DecodeError(ValueError):
 
     def __init__(self, message: str, value: Any = None, schema: Schema | None = None) -> None:
         super().__init__(message)
-        self.value, self.schema = value, schema
+        self.value = value
+        self.schema = schema
 
 
 def conform(obj: dict[str, Any], schema: Schema, sound: Collection[str] = ()) -> list[str]:
@@ -117,7 +118,8 @@ def unstructured_words(error: DecodeError) -> str:
     """The same fault as the other decoder finds it, which makes structs out of maps (runtime.DefaultUnstructuredConverter): patches that are no JSON text."""
     if error.schema is None:
         return f"error decoding from json: {error}" if str(error).startswith("illegal base64") else str(error)
-    found, wanted = _UNSTRUCTURED_KINDS[type(error.value)], _go_type(error.schema)
+    found = _UNSTRUCTURED_KINDS[type(error.value)]
+    wanted = _go_type(error.schema)
     match error.schema.type:
         case "object":
             return f"cannot restore struct from: {found}"

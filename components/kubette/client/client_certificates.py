@@ -15,7 +15,8 @@ from kubette.component_base import logs
 
 log = logs.logger(__name__)
 
-NAMESPACE, CONFIG_MAP = "kube-system", "extension-apiserver-authentication"
+NAMESPACE = "kube-system"
+CONFIG_MAP = "extension-apiserver-authentication"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,22 +50,27 @@ class ClientCertificates:
     """The authorities of the moment, and in `context` the TLS that verifies by them. Raises ssl.SSLError for a text that holds no certificate."""
 
     def __init__(self, new_context: Callable[[], ssl.SSLContext], authorities: str = "", proxy: RequestHeader | None = None) -> None:
-        self._new_context, self._given = new_context, (authorities, proxy)
+        self._new_context = new_context
+        self._given = (authorities, proxy)
         self._trust(authorities, proxy)
 
     def _trust(self, authorities: str, proxy: RequestHeader | None) -> None:
         # A context cannot forget an authority, so each change makes a new one.
-        context, of_proxies = self._new_context(), proxy.authorities if proxy else ""
+        context = self._new_context()
+        of_proxies = proxy.authorities if proxy else ""
         for bundle in filter(None, (authorities, of_proxies)):
             context.load_verify_locations(cadata=bundle)
             context.verify_mode = ssl.CERT_OPTIONAL
-        self.context, self._authorities, self._proxy = context, authorities, proxy
+        self.context = context
+        self._authorities = authorities
+        self._proxy = proxy
         self._issuers, self._proxy_issuers = _subjects(authorities), _subjects(of_proxies)
 
     def user(self, connection: ssl.SSLObject, headers: Any) -> User | None:
         """Who asks over a connection with a client certificate; None if that is nobody."""
         certificate: Any = connection.getpeercert()
-        owner, issuer = _owner(certificate), certificate["issuer"]
+        owner = _owner(certificate)
+        issuer = certificate["issuer"]
         if owner is None:
             return None
         if self._proxy is not None and issuer in self._proxy_issuers:

@@ -67,7 +67,8 @@ class DelegatedAuth:
         self._reviewer = reviewer
         self._certificates = certificates
         self._allowed_paths = tuple(allowed_paths)
-        self._tokens, self._verdicts = _Cache(clock), _Cache(clock)
+        self._tokens = _Cache(clock)
+        self._verdicts = _Cache(clock)
 
     def middleware(self) -> Any:
         @web.middleware

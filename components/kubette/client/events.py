@@ -20,7 +20,8 @@ from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
 Object = dict[str, Any]
 
-NORMAL, WARNING = "Normal", "Warning"
+NORMAL = "Normal"
+WARNING = "Warning"
 
 QUEUE_EVENTS_MAX = 1000  # upstream's; events beyond are dropped
 MESSAGE_BYTES_MAX = 1024
@@ -164,7 +165,9 @@ class NewRecorder(_Sender):
 
     def __init__(self, client: Client, reporting_controller: str, reporting_instance: str, clock: Clock = SYSTEM_CLOCK) -> None:
         super().__init__(client)
-        self._controller, self._instance, self._clock = reporting_controller, reporting_instance, clock
+        self._controller = reporting_controller
+        self._instance = reporting_instance
+        self._clock = clock
         self._sent: OrderedDict[tuple[str, ...], tuple[str, int, float]] = OrderedDict()  # name, count, last time
 
     def event(self, regarding: Object, type: str, reason: str, action: str, note: str, related: Object | None = None) -> None:
@@ -201,7 +204,8 @@ class NewRecorder(_Sender):
         earlier = self._sent.get(key)
         resource: Resource = resources.NEW_EVENTS
         if earlier is not None and wall - earlier[2] < SERIES_REFRESH_S:
-            name, count = earlier[0], earlier[1] + 1
+            name = earlier[0]
+            count = earlier[1] + 1
             patch = {"series": {"count": count, "lastObservedTime": event["eventTime"]}}
             try:
                 await self._client.patch(resource, event["metadata"]["namespace"], name, patch, PatchType.STRATEGIC)

@@ -112,11 +112,13 @@ def from_document(document: dict[str, Any], context: str = "", master: str = "",
 def in_cluster(directory: str = SERVICE_ACCOUNT_DIRECTORY, environ: dict[str, str] | None = None) -> ClientConfig:
     """The configuration of a pod, from its service account's files and the service's environment (rest.InClusterConfig)."""
     variables = os.environ if environ is None else environ
-    host, port = variables.get("KUBERNETES_SERVICE_HOST"), variables.get("KUBERNETES_SERVICE_PORT")
+    host = variables.get("KUBERNETES_SERVICE_HOST")
+    port = variables.get("KUBERNETES_SERVICE_PORT")
     if not host or not port:
         raise KubeconfigError("unable to load in-cluster configuration, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be defined")
     folder = Path(directory)
-    token_file, namespace_file = folder / "token", folder / "namespace"
+    token_file = folder / "token"
+    namespace_file = folder / "namespace"
     if not token_file.exists():
         raise KubeconfigError(f"open {token_file}: no such file or directory")
     return ClientConfig(

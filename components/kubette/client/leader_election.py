@@ -65,7 +65,8 @@ class Observation:
 
     def see(self, spec: dict[str, Any], now: float) -> None:
         if spec != self.spec:
-            self.spec, self.changed_at = dict(spec), now
+            self.spec = dict(spec)
+            self.changed_at = now
 
     @property
     def holder(self) -> str:
@@ -105,7 +106,9 @@ class LeaderElector:
 
     def __init__(self, client: Client, config: Config, clock: Clock = SYSTEM_CLOCK, rng: random.Random | None = None) -> None:
         config.validate()
-        self._client, self._config, self._clock = client, config, clock
+        self._client = client
+        self._config = config
+        self._clock = clock
         self._rng = rng or random.Random()
         self._observed = Observation()
         self._lease: dict[str, Any] | None = None

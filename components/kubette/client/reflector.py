@@ -52,8 +52,12 @@ class Reflector:
         rng: random.Random | None = None,
         metadata_only: bool = False,
     ) -> None:
-        self._client, self._resource, self._sink, self._namespace = client, resource, sink, namespace
-        self._label_selector, self._field_selector = label_selector, field_selector
+        self._client = client
+        self._resource = resource
+        self._sink = sink
+        self._namespace = namespace
+        self._label_selector = label_selector
+        self._field_selector = field_selector
         self._metadata_only = metadata_only
         self._rng = rng or random.Random()
         self.resource_version = ""

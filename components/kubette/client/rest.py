@@ -78,7 +78,8 @@ class Client:
     def with_tokens(self, tokens: TokenSource, field_manager: str = "") -> "Client":
         """A client over the same connections that says who it is by bearer tokens; it needs no closing of its own."""
         other = Client(self.config, field_manager=field_manager or self._field_manager, timeout_s=self._timeout_s)
-        other._transport, other._tokens = self._transport, tokens
+        other._transport = self._transport
+        other._tokens = tokens
         return other
 
     def measured(self, metrics: RequestMetrics) -> "Client":
@@ -130,7 +131,8 @@ class Client:
     ) -> tuple[Objects, str]:
         """All pages of a consistent list, and the resourceVersion they show. A continue token that expired (410) starts again, unpaged."""
         items: Objects = []
-        token, limit = "", PAGE_SIZE
+        token = ""
+        limit = PAGE_SIZE
         while True:
             try:
                 page = await self.list(
@@ -144,7 +146,9 @@ class Client:
                 )
             except ApiError as error:
                 if error.code == 410 and token:
-                    items, token, limit = [], "", 0
+                    items = []
+                    token = ""
+                    limit = 0
                     continue
                 raise
             items.extend(page.get("items") or [])
@@ -332,7 +336,11 @@ class Watch:
     """An open watch: `async with` opens it, `async for` yields (event type, object). An ERROR event is raised as ApiError."""
 
     def __init__(self, client: Client, path: str, params: Mapping[str, str], idle_timeout_s: float | None, accept: str = "") -> None:
-        self._client, self._path, self._params, self._idle_timeout_s, self._accept = client, path, params, idle_timeout_s, accept
+        self._client = client
+        self._path = path
+        self._params = params
+        self._idle_timeout_s = idle_timeout_s
+        self._accept = accept
         self._response: aiohttp.ClientResponse | None = None
 
     async def __aenter__(self) -> "Watch":
@@ -360,7 +368,8 @@ class Watch:
 
 def _decode_event(line: bytes) -> tuple[str, Object]:
     event = orjson.loads(line)
-    kind, obj = event["type"], event["object"]
+    kind = event["type"]
+    obj = event["object"]
     if kind == "ERROR":
         raise status.from_status(obj)
     return kind, obj

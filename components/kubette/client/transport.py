@@ -23,7 +23,9 @@ from kubette.stdx import descriptors, saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 # A dead peer (machine without power) is noticed after 15 + 3 * 5 s, as by upstream's HTTP/2 pings.
-KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 15, 5, 3
+KEEPALIVE_IDLE_S = 15
+KEEPALIVE_INTERVAL_S = 5
+KEEPALIVE_PROBES = 3
 CONNECT_TIMEOUT_S = 10.0
 IDLE_CONNECTION_S = 60.0  # below the 90 s after which servers close an idle connection
 MAX_CONNECTIONS = 512  # watches hold one each; more requests than this wait for a free one
@@ -151,7 +153,8 @@ class Transport:
         return self._credentials.context()
 
     async def close(self) -> None:
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             await session.close()
 
@@ -181,7 +184,8 @@ class Transport:
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S, sock_read=idle_timeout_s)
         import yarl
 
-        started, code = SYSTEM_CLOCK.monotonic(), NO_ANSWER
+        started = SYSTEM_CLOCK.monotonic()
+        code = NO_ANSWER
         try:
             response = await self._open().request(
                 method,

@@ -18,7 +18,8 @@ class ConfigFileError(Exception):
 
     def __init__(self, path: str | Path, cause: str, is_unreadable: bool = False) -> None:
         super().__init__(cause if is_unreadable else f"{path}: {cause}")
-        self.cause, self.is_unreadable = cause, is_unreadable
+        self.cause = cause
+        self.is_unreadable = is_unreadable
 
 
 def read_bytes(path: str | Path) -> bytes:

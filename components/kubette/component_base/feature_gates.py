@@ -9,7 +9,9 @@ from typing import NamedTuple
 from kubette.component_base.flags import FlagSet, parse_bool
 from kubette.component_base.metrics import Registry
 
-ALPHA, BETA, STABLE = "ALPHA", "BETA", ""
+ALPHA = "ALPHA"
+BETA = "BETA"
+STABLE = ""
 
 
 class Stage(NamedTuple):
@@ -81,7 +83,8 @@ class FeatureGates:
     """`gates["WatchList"]`: whether it is on. Raises ValueError in upstream's words for gates that the release has not, or that cannot be set so."""
 
     def __init__(self, release: str, wanted: Mapping[str, bool] | None = None) -> None:
-        self._stages, wanted = reached(release), wanted or {}
+        self._stages = reached(release)
+        wanted = wanted or {}
         for name, value in wanted.items():
             if name not in self._stages:
                 raise ValueError(f"unrecognized feature gate: {name}")

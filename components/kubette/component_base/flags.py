@@ -34,7 +34,8 @@ def parse_duration(text: str) -> float:
     body = text[1:] if text[:1] in "+-" else text
     if body == "0":
         return 0.0
-    position, total = 0, 0.0
+    position = 0
+    total = 0.0
     while position < len(body):
         match = _DURATION_PART.match(body, position)
         if match is None:
@@ -267,7 +268,8 @@ class FlagSet:
             if flag.kind == "bool":
                 rest.insert(0, f"-{name[1:]}")  # -aq is -a -q
             else:
-                value, has_value = name[1:], "="
+                value = name[1:]
+                has_value = "="
         if not has_value:
             if flag.kind == "bool":
                 value = "true"

@@ -15,7 +15,8 @@ def install(app: web.Application, path: str, checks: dict[str, Check], slis: Sli
 
     async def all_checks(request: web.Request) -> web.Response:
         excluded = set(request.query.getall("exclude", []))
-        lines, failed = [], []
+        lines = []
+        failed = []
         for name, check in {"ping": _ping, **checks}.items():
             if name in excluded:
                 lines.append(f"[+]{name} excluded: ok")

@@ -49,7 +49,8 @@ class _Side:
     """One request and its answer. Methods raise OSError and ProtocolError; the caller sets the time limit."""
 
     def __init__(self, role: Any, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.reader, self.writer = reader, writer
+        self.reader = reader
+        self.writer = writer
         self._http = h11.Connection(role, HEAD_BYTES_MAX)
 
     def _next_nowait(self) -> Any:

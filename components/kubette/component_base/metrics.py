@@ -40,7 +40,9 @@ class Counter:
     kind = "counter"
 
     def __init__(self, name: str, help: str, label_names: Sequence[str] = ()) -> None:
-        self.name, self.help, self.label_names = name, help, tuple(label_names)
+        self.name = name
+        self.help = help
+        self.label_names = tuple(label_names)
         self._values: dict[tuple[str, ...], float] = {} if label_names else {(): 0.0}
 
     def inc(self, *label_values: str, by: float = 1.0) -> None:
@@ -68,7 +70,10 @@ class Function:
     """A gauge or counter whose value is asked for when it is scraped."""
 
     def __init__(self, name: str, help: str, read: Callable[[], float], kind: str = "gauge") -> None:
-        self.name, self.help, self.kind, self._read = name, help, kind, read
+        self.name = name
+        self.help = help
+        self.kind = kind
+        self._read = read
 
     def render(self) -> list[str]:
         return [f"{self.name} {_number(self._read())}"]
@@ -91,7 +96,10 @@ class Histogram:
     kind = "histogram"
 
     def __init__(self, name: str, help: str, label_names: Sequence[str] = (), buckets: Sequence[float] = DEFAULT_BUCKETS) -> None:
-        self.name, self.help, self.label_names, self.buckets = name, help, tuple(label_names), tuple(buckets)
+        self.name = name
+        self.help = help
+        self.label_names = tuple(label_names)
+        self.buckets = tuple(buckets)
         # One count a bucket, +Inf, then the sum; without labels there is one series, from the beginning.
         self._series: dict[tuple[str, ...], list[float]] = {} if label_names else {(): [0.0] * (len(self.buckets) + 2)}
 

@@ -23,7 +23,8 @@ def load(pem: bytes) -> "PrivateKeyTypes":
     except TypeError as error:
         raise ValueError(str(error)) from error  # it is encrypted
     if isinstance(key, rsa.RSAPrivateKey):
-        scheme, digest = padding.PKCS1v15(), hashes.SHA256()
+        scheme = padding.PKCS1v15()
+        digest = hashes.SHA256()
         try:
             key.public_key().verify(key.sign(_PROBE, scheme, digest), _PROBE, scheme, digest)
         except InvalidSignature:

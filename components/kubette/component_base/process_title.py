@@ -8,9 +8,12 @@ if it had been executed. Where the kernel was built without that (CONFIG_CHECKPO
 import ctypes
 from collections.abc import Mapping, Sequence
 
-_PR_SET_MM, _PR_SET_MM_MAP, _PR_SET_NAME = 35, 14, 15
+_PR_SET_MM = 35
+_PR_SET_MM_MAP = 14
+_PR_SET_NAME = 15
 _COMM_BYTES_MAX = 15
-_PROT_READ_WRITE, _MAP_PRIVATE_ANONYMOUS = 3, 0x22
+_PROT_READ_WRITE = 3
+_MAP_PRIVATE_ANONYMOUS = 0x22
 
 
 class _MemoryMap(ctypes.Structure):

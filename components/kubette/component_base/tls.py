@@ -27,7 +27,8 @@ class Connection(ssl.SSLObject):
         now = SYSTEM_CLOCK.wall()
         # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
         for certificate in self._sslobj.get_verified_chain() or ():  # type: ignore[attr-defined]
-            begin, end = (ssl.cert_time_to_seconds(certificate.get_info()[limit]) for limit in ("notBefore", "notAfter"))
+            begin = ssl.cert_time_to_seconds(certificate.get_info()["notBefore"])
+            end = ssl.cert_time_to_seconds(certificate.get_info()["notAfter"])
             if not begin <= now <= end:
                 raise tls_words.out_of_date(now, begin, end)
 
@@ -143,7 +144,9 @@ class ReloadingPair:
     """
 
     def __init__(self, context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
-        self._context, self._cert_file, self._key_file = context, cert_file, key_file
+        self._context = context
+        self._cert_file = cert_file
+        self._key_file = key_file
         self._stamp = self._read_stamp()
 
     def _read_stamp(self) -> tuple[int, int]:

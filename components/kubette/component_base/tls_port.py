@@ -101,7 +101,8 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
 
 
 async def _wait_readable(sock: socket.socket) -> None:
-    loop, readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    readable = asyncio.Event()
     loop.add_reader(sock.fileno(), readable.set)
     try:
         await readable.wait()

@@ -33,10 +33,13 @@ _VERIFY_FAILURES = {
 def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerificationError:
     """The refusal of a certificate that holds from `begin` to `end`."""
     side, limit = ("before", begin) if now < begin else ("after", end)
-    current, passed = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment)) for moment in (now, limit))
+    current = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now))
+    passed = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(limit))
     text = f"certificate has expired or is not yet valid: current time {current} is {side} {passed}"
     error = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text)
-    error.verify_code, error.verify_message, error.reason = _NOT_OPENSSLS, text, "CERTIFICATE_VERIFY_FAILED"
+    error.verify_code = _NOT_OPENSSLS
+    error.verify_message = text
+    error.reason = "CERTIFICATE_VERIFY_FAILED"
     return error
 
 

@@ -17,7 +17,8 @@ BUFFER_BYTES_MAX = 4 * CHUNK_BYTES
 
 async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, timeout_s: float) -> NoReturn:
     """Give the client the backend's 101, and carry bytes until either side ends."""
-    transport, original = request.transport, request.protocol
+    transport = request.transport
+    original = request.protocol
     if transport is None:
         raise ConnectionResetError
     client = _Taken(transport)
@@ -45,7 +46,8 @@ class _Taken(asyncio.Protocol):
     def __init__(self, transport: asyncio.Transport) -> None:
         self._transport = transport
         self._buffer = bytearray()
-        self._arrived, self._writable = asyncio.Event(), asyncio.Event()
+        self._arrived = asyncio.Event()
+        self._writable = asyncio.Event()
         self._writable.set()
         self._ended = False
 

@@ -68,7 +68,8 @@ async def serve(config: Config, version: str) -> None:
         client_tls=tls_contexts.prepare(config.client_tls, "client", config.data_dir, config.listen_client_urls, config.certificate_years),
         peer_tls=tls_contexts.prepare(config.peer_tls, "peer", config.data_dir, config.listen_peer_urls, config.certificate_years),
     )
-    peer_server, peer_client = tls_contexts.server_context(config.peer_tls), tls_contexts.client_context(config.peer_tls)
+    peer_server = tls_contexts.server_context(config.peer_tls)
+    peer_client = tls_contexts.client_context(config.peer_tls)
     announcements.starting(config, version)
     booted = await bootstrap.open_member(config, peer_client)
     announcements.started(booted.member_id, booted.cluster_id, booted.node.committed, not booted.fresh)
@@ -226,11 +227,14 @@ class _Services:
 
     def admit(self, call: Call) -> "asyncio.Future[None] | None":
         """Before each call by gRPC; it costs next to nothing where there are no users. Raises RpcError."""
-        server, token, name = self._server, b"", ""
+        server = self._server
+        token = b""
+        name = ""
         if not server.lead and call.header(b"hasleader") == b"true":
             raise errors.error(errors.NO_LEADER)
         if server.state.auth.enabled:
-            token, name = call.header(b"token") or call.header(b"authorization"), call.common_name if self._cert_auth else ""
+            token = call.header(b"token") or call.header(b"authorization")
+            name = call.common_name if self._cert_auth else ""
         return self._admit(call.path, token.decode("latin-1"), name)
 
     def _admit(self, path: bytes, token: str, common_name: str = "") -> "asyncio.Future[None] | None":

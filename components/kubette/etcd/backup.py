@@ -18,7 +18,8 @@ from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, HardState
 
 # Upstream's, of the only member of the copy until the flag gives it the addresses that it is started with.
-NAME, PEER_URL = "etcdctl-v2-backup", "http://use-flag--force-new-cluster:2080"
+NAME = "etcdctl-v2-backup"
+PEER_URL = "http://use-flag--force-new-cluster:2080"
 
 
 def backup(data_dir: Path, wal_dir: Path, backup_dir: Path, backup_wal_dir: Path, with_v3: bool) -> None:
@@ -33,7 +34,8 @@ def backup(data_dir: Path, wal_dir: Path, backup_dir: Path, backup_wal_dir: Path
     state = offline.recover(data_dir, wal_dir, committed_only=True)
     if backup_wal_dir.exists() and any(backup_wal_dir.iterdir()):
         raise offline.OfflineError("file already exists")  # etcd's text
-    node, cluster = (time.time_ns() << shift & (1 << 64) - 1 for shift in (8, 9))
+    node = time.time_ns() << 8 & (1 << 64) - 1
+    cluster = time.time_ns() << 9 & (1 << 64) - 1
     member = Member(node, (PEER_URL,), NAME)
     _begin_anew(state, member)
     kept = state if with_v3 else _without_v3(state)
@@ -52,13 +54,16 @@ def backup(data_dir: Path, wal_dir: Path, backup_dir: Path, backup_wal_dir: Path
 def _begin_anew(state: State, member: Member) -> None:
     state.membership.members = {member.id: member}
     state.membership.removed.clear()
-    version, state.membership.version = state.membership.version, ""
+    version = state.membership.version
+    state.membership.version = ""
     state.v2.root.children["0"] = Node("/0", 0, 0)
     v2_apply.seed(state.v2, [member], [], version)
 
 
 def _without_v3(state: State) -> State:
     alone = empty_state(1)
-    alone.membership, alone.v2 = state.membership, state.v2
-    alone.applied_index, alone.applied_term = state.applied_index, state.applied_term
+    alone.membership = state.membership
+    alone.v2 = state.v2
+    alone.applied_index = state.applied_index
+    alone.applied_term = state.applied_term
     return alone

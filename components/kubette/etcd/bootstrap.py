@@ -50,7 +50,8 @@ class Booted:
 
 async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Booted:
     """Open the data directory, creating it for a member that starts for the first time. Raises StartupError."""
-    base, wal_dir = Path(config.data_dir), Path(config.wal_dir)
+    base = Path(config.data_dir)
+    wal_dir = Path(config.wal_dir)
     snap_directory = base / "member" / "snap"
     data_dir.prepare(base)
     try:
@@ -118,7 +119,8 @@ async def _create(config: Config, wal_dir: Path, peer_context: ssl.SSLContext | 
 
 async def _names_of(there: list[Member], initial: Mapping[str, Sequence[str]], cluster_id: int) -> dict[int, str]:
     """The members of the cluster to join by the names that they have here: the same ones, or something is wrong. Raises StartupError."""
-    error, names = "", dict[int, str]()
+    error = ""
+    names = dict[int, str]()
     if len(there) != len(initial):
         error = "member count is unequal"
     for member in there:
@@ -213,7 +215,8 @@ def open_files(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng
 
 
 def _open_held(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random, log_file: wal.Wal) -> Booted:
-    wal_dir, snap_directory = Path(config.wal_dir), Path(config.data_dir) / "member" / "snap"
+    wal_dir = Path(config.wal_dir)
+    snap_directory = Path(config.data_dir) / "member" / "snap"
     snapshot = snapshotter.load_newest(snap_directory, wal.snapshot_positions(wal_dir, disk), disk) or Snapshot()
     contents = log_file.recover(snapshot.index)
     _put_in_place(snap_directory, snapshot, disk)
@@ -231,7 +234,8 @@ def _open_held(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng
     is_made_by = _seems_made_by if config.force_new_cluster else _is_made_by  # who goes on alone contradicts nobody
     committed = max(contents.hard_state.commit, state.applied_index if is_made_by(raft_log, state) else 0)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, committed)
-    log_file.fsyncs, log_file.max_files = config.fsync, config.max_wals
+    log_file.fsyncs = config.fsync
+    log_file.max_files = config.max_wals
     if config.force_new_cluster and not fresh:
         entries = contents.entries
         if state.applied_index > committed:
@@ -244,7 +248,8 @@ def _open_held(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng
 
 def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:
     """The database that came with the snapshot: etcd does this last, and may have been stopped before."""
-    received, database = snap_directory / f"{snapshot.index:016x}.snap.db", snap_directory / "db"
+    received = snap_directory / f"{snapshot.index:016x}.snap.db"
+    database = snap_directory / "db"
     if disk.exists(received) and _index_of(database, disk) < snapshot.index:
         disk.rename(received, database)
         disk.sync_directory(snap_directory)

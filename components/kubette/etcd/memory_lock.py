@@ -5,7 +5,8 @@ import os
 
 from kubette.component_base.run import StartupError
 
-_MCL_CURRENT, _MCL_FUTURE = 1, 2
+_MCL_CURRENT = 1
+_MCL_FUTURE = 2
 
 
 def lock_all() -> None:

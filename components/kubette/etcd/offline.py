@@ -89,7 +89,8 @@ def _replay(state: State, entries: Sequence[Entry]) -> None:
         elif entry.data:
             v2_apply.replay(state.v2, request_of(entry.data))
         if fresh:
-            state.applied_index, state.applied_term = entry.index, entry.term
+            state.applied_index = entry.index
+            state.applied_term = entry.term
 
 
 def _apply_change(state: State, entry: Entry) -> None:
@@ -105,7 +106,8 @@ def _apply_change(state: State, entry: Entry) -> None:
 
 def has_v2_content(data_dir: Path) -> bool:
     """Whether the newest snapshot has anything in its v2 store beside what etcd keeps there itself. Raises OfflineError."""
-    snap_dir, wal_dir = data_dir / "member" / "snap", data_dir / "member" / "wal"
+    snap_dir = data_dir / "member" / "snap"
+    wal_dir = data_dir / "member" / "wal"
     try:
         snapshot = snapshotter.load_newest(snap_dir, wal.snapshot_positions(wal_dir)) if wal.segments(wal_dir) else None
         store = V2Store()

@@ -29,7 +29,8 @@ def prepare(files: Tls, side: str, data_dir: str, urls: Iterable[str], years: in
         log.warning(f"ignoring {side} auto TLS since certs given")
         return replace(files, auto=False)
     directory = Path(data_dir) / "fixtures" / side
-    cert, key = directory / "cert.pem", directory / "key.pem"
+    cert = directory / "cert.pem"
+    key = directory / "key.pem"
     if not (cert.exists() and key.exists()):
         from kubette.component_base import self_signed
 

@@ -207,7 +207,8 @@ def _resident_bytes(context: Context, when: str) -> float:
         if url.startswith("https:"):
             tls = trusting(settings.cacert)
             if settings.insecure_skip_tls_verify:
-                tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+                tls.check_hostname = False
+                tls.verify_mode = ssl.CERT_NONE
             if settings.cert:
                 tls.load_cert_chain(settings.cert, settings.key)
         with urllib.request.urlopen(url, timeout=settings.command_timeout_s, context=tls) as answer:

@@ -113,7 +113,8 @@ class Program:
 
     def find(self, words: Sequence[str]) -> tuple[list[Command], list[str]]:
         """The commands named by `words`, from the root on, and what is left of these."""
-        path, rest = [self.root], list(words)
+        path = [self.root]
+        rest = list(words)
         at = 0
         while at < len(rest) and path[-1].commands:
             word = rest[at]

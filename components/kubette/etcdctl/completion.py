@@ -39,7 +39,8 @@ def answer(program: Program, argv: Sequence[str]) -> None:
         found, directive = candidates(program, words[:-1], words[-1])
     except _NothingError as error:
         print(f"[Debug] [Error] {error}", file=sys.stderr)
-        found, directive = [], Directive.Default
+        found = []
+        directive = Directive.Default
     for name, text in found:
         print(name if question == "__completeNoDesc" or not text else f"{name}\t{text.splitlines()[0]}")
     print(f":{directive.value}", flush=True)
@@ -75,7 +76,8 @@ def candidates(program: Program, words: Sequence[str], begun: str) -> tuple[list
 
 def _arguments(rest: Sequence[str], flags: FlagSet) -> list[str]:
     """The words that are no flags and no values of them."""
-    found, skip = [], False
+    found = []
+    skip = False
     for word in rest:
         if word and not skip and not word.startswith("-"):
             found.append(word)
@@ -85,7 +87,8 @@ def _arguments(rest: Sequence[str], flags: FlagSet) -> list[str]:
 
 def _flags(program: Program, path: Sequence[Command], begun: str, changed: set[str]) -> Iterator[Candidate]:
     """The flags from above, then the command's own; one that was given and cannot be repeated is left out."""
-    inherited, own = program.inherited_flags(path), program.own_flags(path)
+    inherited = program.inherited_flags(path)
+    own = program.own_flags(path)
     own.bool("help", False, f"help for {path[-1].name}", "h")
     handed_down = FlagSet(program.name)
     path[-1].inherited(handed_down)
@@ -106,7 +109,8 @@ def _words(program: Program, path: Sequence[Command], args: Sequence[str], begun
         return [], Directive.NoFileComp
     if command.name == "help" and len(path) == 2:
         found, rest = program.find(args)
-        path, args = found, rest
+        path = found
+        args = rest
         if rest:
             return [], Directive.NoFileComp
         command = path[-1]
@@ -138,7 +142,8 @@ def command(name: str) -> Command:
             print(shell_scripts.script(shell, name, question), end="")
 
         flags: Flags = _no_descriptions
-        short, long = f"Generate the autocompletion script for {shell}", shell_scripts.explanation(shell, name)
+        short = f"Generate the autocompletion script for {shell}"
+        long = shell_scripts.explanation(shell, name)
         return Command(shell, short, write, flags, long=long, no_args=True, bare_use=shell == "bash")
 
     return Command(

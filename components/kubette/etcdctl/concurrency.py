@@ -28,7 +28,8 @@ class _Session:
     def __init__(self, connection: Connection, ttl_s: int) -> None:
         self.connection = connection
         granted = connection.call("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=ttl_s), pb.LeaseGrantResponse)
-        self.lease, self._ttl_s = int(granted.ID), int(granted.TTL)
+        self.lease = int(granted.ID)
+        self._ttl_s = int(granted.TTL)
         self.lost = threading.Event()
         threading.Thread(target=self._keep, daemon=True).start()
 
@@ -180,7 +181,8 @@ def _run_locked(words: list[str], claim: _Claim, revision: int) -> None:
 
 
 def _elect(context: Context) -> None:
-    args, listen = context.args, context.options.listen
+    args = context.args
+    listen = context.options.listen
     if len(args) not in (1, 2):
         raise bad_args("elect takes one election name argument and an optional proposal argument")
     if len(args) == 1 and not listen:

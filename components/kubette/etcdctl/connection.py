@@ -207,7 +207,8 @@ class Connection:
         raise deadline_exceeded()
 
     def _failure(self, error: Any) -> CommandError:
-        status, details = error.code().name, error.details() or ""
+        status = error.code().name
+        details = error.details() or ""
         if status == "DEADLINE_EXCEEDED" and not details.startswith(_SERVER_TEXTS):
             return deadline_exceeded()
         if (limit := _TOO_LARGE.fullmatch(details)) is not None:

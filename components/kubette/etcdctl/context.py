@@ -141,7 +141,8 @@ class Context:
         for name in ("cert", "key", "cacert"):
             if name in options.changed and not getattr(options, name):
                 raise bad_args(f"empty string is passed to --{name} option")
-        user, password = options.user, options.password
+        user = options.user
+        password = options.password
         if user and not password:
             user, colon, password = user.partition(":")
             if not colon:

@@ -12,7 +12,8 @@ _RESOLV_CONF = Path("/etc/resolv.conf")
 
 def endpoints(domain: str, service_name: str, insecure: bool) -> tuple[str, ...]:
     """The https endpoints, then, if `insecure`, the http ones. Raises CommandError when neither kind is known."""
-    found, errors = [], []
+    found = []
+    errors = []
     for scheme, service in (("https", "etcd-client-ssl"), ("http", "etcd-client")):
         try:
             records = _lookup(f"_{service}{f'-{service_name}' if service_name else ''}._tcp.{domain}")

@@ -35,7 +35,8 @@ def _backup(context: Context) -> None:
     from kubette.etcd import backup, offline
 
     options = context.options
-    data_dir, backup_dir = Path(options.data_dir), Path(options.backup_dir)
+    data_dir = Path(options.data_dir)
+    backup_dir = Path(options.backup_dir)
     wal_dir = Path(options.wal_dir or data_dir / "member" / "wal")
     backup_wal_dir = Path(options.backup_wal_dir or backup_dir / "member" / "wal")
     try:

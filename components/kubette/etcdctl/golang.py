@@ -34,7 +34,8 @@ def unquote(text: str) -> bytes:
     if len(text) < 2 or text[0] != '"' or text[-1] != '"':
         raise ValueError("expected quoted string")
     out = bytearray()
-    at, end = 1, len(text) - 1
+    at = 1
+    end = len(text) - 1
     while at < end:
         char = text[at]
         at += 1
@@ -98,7 +99,8 @@ def humanize_bytes(count: int) -> str:
     """go-humanize's Bytes: powers of 1000, one decimal below 10."""
     if count < 10:
         return f"{count} B"
-    size, unit = float(count), 0
+    size = float(count)
+    unit = 0
     while size >= 1000 and unit < 6:
         size /= 1000
         unit += 1

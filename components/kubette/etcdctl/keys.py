@@ -123,7 +123,8 @@ def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
     if options.consistency not in ("s", "l"):
         raise CommandError(f"unknown consistency flag {golang.quote(options.consistency)}", Exit.BAD_FEATURE)
     key, range_end = _key_range(options, args)
-    order, target = options.order.upper(), options.sort_by.upper()
+    order = options.order.upper()
+    target = options.sort_by.upper()
     if order not in _ORDERS:
         raise CommandError(f"bad sort order {options.order}", Exit.BAD_FEATURE)
     if target not in _TARGETS:

@@ -91,7 +91,8 @@ def keep_alive(connection: Connection, lease: int, ttl_s: float = 0.0) -> Iterat
             continue
         if answer.TTL <= 0:
             return
-        ttl_s, deadline = answer.TTL, time.monotonic() + answer.TTL
+        ttl_s = answer.TTL
+        deadline = time.monotonic() + answer.TTL
         yield answer
         time.sleep(max(_PAUSE_S, ttl_s / 3))
 

@@ -28,7 +28,8 @@ def _urls(text: str) -> tuple[str, ...]:
 
 
 def _add(context: Context) -> None:
-    args, peer_urls = context.args, context.options.peer_urls
+    args = context.args
+    peer_urls = context.options.peer_urls
     if not args:
         raise bad_args("member name not provided")
     if len(args) > 1:

@@ -66,7 +66,9 @@ def _transformed(program: str, nodes: bytes) -> list[KeyValue]:
     if done.returncode:
         print("failed to transform keys", flush=True)
         raise CommandError(f"exit status {done.returncode}" if done.returncode > 0 else f"signal: {-done.returncode}")
-    pairs, at, data = [], 0, done.stdout
+    pairs = []
+    at = 0
+    data = done.stdout
     try:
         while at < len(data):
             (length,) = _LENGTH.unpack_from(data, at)

@@ -87,7 +87,8 @@ def _make_mirror(context: Context) -> None:
 
 def _destination(context: Context) -> Settings:
     options = context.options
-    user, password = getattr(options, "dest_user", ""), getattr(options, "dest_password", "")
+    user = getattr(options, "dest_user", "")
+    password = getattr(options, "dest_password", "")
     if user and not password:
         user, colon, password = user.partition(":")
         password = password if colon else ask_password("Destination Password: ")

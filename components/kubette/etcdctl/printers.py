@@ -132,7 +132,8 @@ def _hash_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
 
 
 def _db_status_table(answer: Answer) -> tuple[list[str], list[list[str]]]:
-    status, newer = answer.message, answer.more["newer"]
+    status = answer.message
+    newer = answer.more["newer"]
     row = [f"{status.hash:x}", str(status.revision), str(status.total_keys), golang.humanize_bytes(status.total_bytes)]
     return ["hash", "revision", "total keys", "total size", *(["version"] if newer else [])], [[*row, *([status.version] if newer else [])]]
 
@@ -232,7 +233,8 @@ def _simple_role(answer: Answer, style: Style) -> list[str | bytes]:
 
 
 def _permission(permission: auth_pb2.Permission) -> bytes:
-    key, end = permission.key, permission.range_end
+    key = permission.key
+    end = permission.range_end
     if not end:
         return b"\t" + key
     text = b"\t[" + key + b", <open ended>" if end == OPEN_END else b"\t[" + key + b", " + end + b")"
@@ -240,7 +242,9 @@ def _permission(permission: auth_pb2.Permission) -> bytes:
 
 
 def _simple_revoked(answer: Answer, style: Style) -> list[str | bytes]:
-    role, key, end = answer.more["role"], answer.more["key"], answer.more["range_end"]
+    role = answer.more["role"]
+    key = answer.more["key"]
+    end = answer.more["range_end"]
     if not end:
         return [f"Permission of key {key} is revoked from role {role}"]
     if end == "\0":

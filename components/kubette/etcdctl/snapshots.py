@@ -18,7 +18,8 @@ from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.files import fsync_directory
 
-_HASH_BYTES, _SECTOR_BYTES = 32, 512
+_HASH_BYTES = 32
+_SECTOR_BYTES = 512
 _NO_LIMIT_S = 24 * 3600.0  # a save has no timeout of its own unless one is given
 
 

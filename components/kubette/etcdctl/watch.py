@@ -53,7 +53,8 @@ def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key:
         keys = [env_key, *([env_range] if env_range else [])]
     if not keys:
         raise bad_args(_BAD_NUMBER)
-    key, range_end = encoded(keys[0]), b""
+    key = encoded(keys[0])
+    range_end = b""
     if len(keys) == 2:
         if options.prefix:
             raise bad_args("`range_end` and `--prefix` are mutually exclusive")
@@ -66,7 +67,8 @@ def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key:
 
 
 def _environment() -> tuple[str, str]:
-    key, end = os.environ.get("ETCDCTL_WATCH_KEY", ""), os.environ.get("ETCDCTL_WATCH_RANGE_END", "")
+    key = os.environ.get("ETCDCTL_WATCH_KEY", "")
+    end = os.environ.get("ETCDCTL_WATCH_RANGE_END", "")
     if end and not key:
         raise bad_args(f"ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={golang.quote(end)}")
     return key, end

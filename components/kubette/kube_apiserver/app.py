@@ -95,7 +95,8 @@ class App:
         schemas = Schemas.load(f"v1.{minor}")
 
         def store_of(kind: kinds.Kind) -> Store:
-            resource, at_rest = GroupResource(kind.group, kind.resource), self.at_rest
+            resource = GroupResource(kind.group, kind.resource)
+            at_rest = self.at_rest
             sealed = SealedValues(self.client, at_rest, resource) if at_rest is not None and at_rest.concerns(resource) else None
             return Store(kind, options.etcd_prefix, self.client, self.feed, leases, self.clock, options.default_watch_cache_size, sealed)
 
@@ -133,7 +134,8 @@ class App:
             features,
         )
         self.core.auditor = auditor.build(options, self.clock, registry)
-        prefix, ranges = options.etcd_prefix.rstrip("/"), ServiceRanges(options.service_cluster_ip_range, lister)
+        prefix = options.etcd_prefix.rstrip("/")
+        ranges = ServiceRanges(options.service_cluster_ip_range, lister)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
         self.allocators = self.core.allocators = ServiceAllocators(addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng))
         self.repair = Repair(self.core, self.allocators)
@@ -235,7 +237,8 @@ class App:
 
     def _tls(self) -> tuple[Any, tls.ReloadingPair]:
         options = self.config.options
-        cert, key = options.tls_cert_file, options.tls_private_key_file
+        cert = options.tls_cert_file
+        key = options.tls_private_key_file
         if not cert:
             hosts = [self.config.advertise_address, "127.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]
             hosts.append(str(self.config.service_range.network_address + 1))

@@ -17,8 +17,10 @@ KEY = b"compact_rev_key"
 
 class Compactor:
     def __init__(self, client: Client, interval_s: float) -> None:
-        self._client, self._interval_s = client, interval_s
-        self._version, self._revision = 0, 0
+        self._client = client
+        self._interval_s = interval_s
+        self._version = 0
+        self._revision = 0
 
     async def run(self) -> None:
         await self.begin()
@@ -37,7 +39,8 @@ class Compactor:
         put = pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=str(self._revision).encode()))
         get = pb.RequestOp(request_range=pb.RangeRequest(key=KEY))
         answer = await self._client.txn(pb.TxnRequest(compare=[compare], success=[put], failure=[get]))
-        revision, self._revision = self._revision, int(answer.header.revision)
+        revision = self._revision
+        self._revision = int(answer.header.revision)
         if not answer.succeeded:
             found = answer.responses[0].response_range.kvs
             self._version = int(found[0].version) if found else 0

@@ -58,7 +58,8 @@ def load(options: Options) -> Config:
         faults.append("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config")
     if not 0 <= options.secure_port <= 65535:
         faults.append(f"--secure-port {options.secure_port} must be between 1 and 65535, inclusive. It cannot be turned off with 0")
-    modes, types = options.authorization_mode, options.kubelet_preferred_address_types
+    modes = options.authorization_mode
+    types = options.kubelet_preferred_address_types
     faults += [f'authorization-mode "{mode}" is not a valid mode' for mode in modes if mode not in AUTHORIZATION_MODES]
     faults += [f'authorization-mode "{mode}" has been specified more than once' for mode in dict.fromkeys(modes) if modes.count(mode) > 1]
     faults += [f'--kubelet-preferred-address-types contains unknown type "{one}"' for one in types if one not in ADDRESS_TYPES]

@@ -31,7 +31,8 @@ class Health:
                 return answer.text("404 page not found\n", 404)
             reason = await checks[name]()
             return answer.text("ok") if reason is None else answer.text(f"internal server error: {reason}\n", 500)
-        lines, failed = [], False
+        lines = []
+        failed = False
         for check, run in checks.items():
             if check in excluded:
                 lines.append(f"[+]{check} excluded: ok\n")

@@ -30,7 +30,8 @@ class NonResources:
     """`pages` are further exact paths (`/openid/v1/jwks`)."""
 
     def __init__(self, core: Core, health: Health, pages: Mapping[str, Page], delegate: Delegate) -> None:
-        self._core, self._health = core, health
+        self._core = core
+        self._health = health
         self._pages = pages
         self._delegate = delegate
 

@@ -49,18 +49,22 @@ def resolve(method: str, raw_path: str, query: Mapping[str, str]) -> RequestInfo
     parts = [unquote(p) if "%" in p else p for p in raw_path.strip("/").split("/")]
     if len(parts) < 3 or parts[0] not in ("api", "apis"):
         return non_resource
-    prefix, group = parts[0], ""
+    prefix = parts[0]
+    group = ""
     rest = parts[1:]
     if prefix == "apis":
         if len(parts) < 4:
             return non_resource
-        group, rest = rest[0], rest[1:]
-    version, rest = rest[0], rest[1:]
+        group = rest[0]
+        rest = rest[1:]
+    version = rest[0]
+    rest = rest[1:]
     verb = _VERBS.get(method, "")
     if rest[0] in SPECIAL_VERBS:
         if len(rest) < 2:
             return non_resource
-        verb, rest = rest[0], rest[1:]
+        verb = rest[0]
+        rest = rest[1:]
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 1:
         namespace = rest[1]

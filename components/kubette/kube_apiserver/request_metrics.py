@@ -10,7 +10,8 @@ from kubette.kube_apiserver.request_info import RequestInfo
 
 _BUCKETS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
 _SLI_BUCKETS = _BUCKETS[2:]
-_HOUR, _DAY = 3600, 86400
+_HOUR = 3600
+_DAY = 86400
 _LIFETIME_BUCKETS = (
     0,
     _HOUR / 2,

@@ -53,7 +53,9 @@ AUDIT_ID_MAX = 64  # characters of an id that the client chose
 NOBODY = UserInfo("")
 READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
-QUEUE_SHARE, QUEUE_S_MAX = 0.25, 60.0  # how much of its time a request may wait for a seat
+# how much of its time a request may wait for a seat
+QUEUE_SHARE = 0.25
+QUEUE_S_MAX = 60.0
 _QUEUED_S = web.RequestKey("queued_s", float)
 _CLASSIFIED = web.RequestKey("classified", dict)
 
@@ -70,8 +72,10 @@ class Server:
         custom: Serving | None,
         gate: Gate | None,
     ) -> None:
-        self._custom, self._gate = custom, gate
-        self._core, self._authenticator = core, authenticator
+        self._custom = custom
+        self._gate = gate
+        self._core = core
+        self._authenticator = authenticator
         self._subresources = subresources
         self._others = others
         options = core.config.options
@@ -131,7 +135,8 @@ class Server:
     async def _serve(self, request: web.BaseRequest, info: RequestInfo, audit_id: str, warnings: list[str]) -> Answer | web.StreamResponse:
         core = self._core
         long_running = is_long_running(info)
-        received, began = core.clock.wall(), core.clock.monotonic()
+        received = core.clock.wall()
+        began = core.clock.monotonic()
         try:
             user = await authentication.authenticate(self._authenticator, request)
         except ApiError as error:
@@ -162,7 +167,8 @@ class Server:
     @contextlib.asynccontextmanager
     async def _seat(self, request: web.BaseRequest, attrs: AuthzAttributes, deadline_s: float | None) -> AsyncIterator[None]:
         """Leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
-        gate, mutating = self._gate, request.method not in READ_METHODS
+        gate = self._gate
+        mutating = request.method not in READ_METHODS
         if gate is not None:
             kind = gate.classify(attrs)
             request[_CLASSIFIED] = kind.headers
@@ -193,7 +199,9 @@ class Server:
         self, request: web.BaseRequest, info: RequestInfo, attrs: AuthzAttributes, audit_id: str, warnings: list[str]
     ) -> Answer | web.StreamResponse:
         core = self._core
-        user, trail, began = attrs.user, audit.of(request), core.clock.monotonic()
+        user = attrs.user
+        trail = audit.of(request)
+        began = core.clock.monotonic()
         decision = await core.authorizer.authorize(attrs)
         trail.took("authorization", core.clock.monotonic() - began)
         trail.decided(decision)

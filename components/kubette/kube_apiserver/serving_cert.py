@@ -10,7 +10,8 @@ from kubette.stdx import files
 def ensure(cert_dir: str, hosts: Sequence[str]) -> tuple[str, str]:
     """(certificate file, key file) of `apiserver` in the directory, made if they are not there."""
     directory = Path(cert_dir)
-    cert, key = directory / "apiserver.crt", directory / "apiserver.key"
+    cert = directory / "apiserver.crt"
+    key = directory / "apiserver.key"
     if not (cert.exists() and key.exists()):
         try:
             directory.mkdir(parents=True, exist_ok=True)

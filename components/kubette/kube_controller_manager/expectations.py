@@ -58,7 +58,8 @@ class Expectations:
 
 def slow_start_batches(count: int, initial: int = 1) -> list[int]:
     """1, 2, 4, …: if creation fails at all, it fails after few attempts instead of all."""
-    batches, size = [], initial
+    batches = []
+    size = initial
     while count > 0:
         batches.append(min(size, count))
         count -= batches[-1]

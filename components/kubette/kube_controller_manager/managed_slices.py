@@ -22,7 +22,9 @@ class ManagedSlices:
             name = labels.get(SERVICE_NAME)
             return (f"{meta.namespace(one)}/{name}",) if name and labels.get(MANAGED_BY) == manager else ()
 
-        self._client, self._manager, self._services = client, manager, services
+        self._client = client
+        self._manager = manager
+        self._services = services
         self.cache: Informer = context.informer(resources.ENDPOINTSLICES, {manager: services})
         # Slices we made that the cache does not show yet: counting without them would make them twice.
         self._unseen: dict[str, set[str]] = {}

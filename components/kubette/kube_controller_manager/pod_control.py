@@ -27,7 +27,8 @@ class PodControl:
     """`owner`s passed in must name their kind (`apiVersion`, `kind`)."""
 
     def __init__(self, client: Client, recorder: events.Recorder) -> None:
-        self._client, self._recorder = client, recorder
+        self._client = client
+        self._recorder = recorder
         self._writing = asyncio.Semaphore(WRITES_MAX)
 
     async def create(self, owner: Object, namespace: str, pod: Object) -> Object:

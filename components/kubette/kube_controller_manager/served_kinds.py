@@ -26,7 +26,8 @@ class ServedKinds:
         self._client = client
         self.current = Discovery()
         self._handlers: list[Callable[[], None]] = []
-        self._known, self._outdated = asyncio.Event(), asyncio.Event()
+        self._known = asyncio.Event()
+        self._outdated = asyncio.Event()
 
     def on_change(self, handler: Callable[[], None]) -> None:
         self._handlers.append(handler)

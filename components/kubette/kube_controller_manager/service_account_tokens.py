@@ -20,7 +20,9 @@ class ServiceAccountTokens:
     """Tokens of one service account. `root` is the client that may create accounts and their tokens."""
 
     def __init__(self, root: Client, account: str, clock: Clock) -> None:
-        self._root, self._account, self._clock = root, account, clock
+        self._root = root
+        self._account = account
+        self._clock = clock
         self._token = ""
         self._renew_at = 0.0
         self._asking = asyncio.Lock()

@@ -75,10 +75,8 @@ async def _serve(app: web.Application, host: str, port: int, failure: str) -> No
 
 async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:
     """The mode that was asked for, or the first that works: that the programs of iptables are there is not enough."""
-    with_iptables, with_nftables = (
-        Iptables(settings.cluster_cidr, settings.masquerade_all, registry, settings.localhost_node_ports),
-        Nftables(settings.cluster_cidr, settings.masquerade_all),
-    )
+    with_iptables = Iptables(settings.cluster_cidr, settings.masquerade_all, registry, settings.localhost_node_ports)
+    with_nftables = Nftables(settings.cluster_cidr, settings.masquerade_all)
     chosen: Backend = Userspace(scope)
     for mode, backend, refusal in (("iptables", with_iptables, iptables.refusal), ("nftables", with_nftables, _nftables_refusal)):
         if settings.mode in ("", mode):

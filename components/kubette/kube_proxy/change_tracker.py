@@ -110,7 +110,8 @@ def service_ports(services: Iterable[Object], slices: Sequence[Object], node: st
 
 
 def _service_port(service: Object, port: Object, slices: Sequence[Object], node: str, here: tuple[str, str]) -> ServicePort:
-    spec, metadata = service["spec"], service["metadata"]
+    spec = service["spec"]
+    metadata = service["metadata"]
     endpoints = [e for each in slices for e in _endpoints(each, port, node)]
     affinity = 0
     if spec.get("sessionAffinity") == "ClientIP":
@@ -148,7 +149,8 @@ def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
         ready = conditions.get("ready", True) is not False
         serving = conditions.get("serving", ready) is not False
         hints = endpoint.get("hints") or {}
-        nodes, zones = (tuple(each["name"] for each in hints.get(name) or ()) for name in ("forNodes", "forZones"))
+        nodes = tuple(each["name"] for each in hints.get("forNodes") or ())
+        zones = tuple(each["name"] for each in hints.get("forZones") or ())
         for number in numbers:
             for address in endpoint.get("addresses") or ():
                 yield Endpoint(address, number, ready, serving, bool(conditions.get("terminating")), endpoint.get("nodeName") == node, (nodes, zones))

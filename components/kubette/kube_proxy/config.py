@@ -19,7 +19,8 @@ log = logs.logger(__name__)
 
 # Upstream's fields. Most files have them all, and in most of them nothing. One that means something here, or in another mode, may have any value; of one that does not
 # the values are named that change nothing: another is taken too, with a line in the log.
-_ANY, _NOTHING = None, (None, "", 0, "0s", False)
+_ANY = None
+_NOTHING = (None, "", 0, "0s", False)
 _FIELDS: dict[str, Any] = {
     **dict.fromkeys(
         ("apiVersion", "kind", "clusterCIDR", "healthzBindAddress", "metricsBindAddress", "mode", "hostnameOverride", "featureGates"), _ANY
@@ -101,7 +102,8 @@ def load(options: Options) -> Config:
         )
     if without_effect:
         log.info("These fields of the configuration have no effect here", fields=",".join(without_effect))
-    mode, connection = document.get("mode") or options.proxy_mode, document.get("clientConnection") or {}
+    mode = document.get("mode") or options.proxy_mode
+    connection = document.get("clientConnection") or {}
     section = document.get("nftables" if mode == "nftables" else "iptables") or {}
     if verbosity := (document.get("logging") or {}).get("verbosity"):
         logs.set_verbosity(int(verbosity))
@@ -151,7 +153,8 @@ def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, 
 
 def _unused(document: dict[str, Any], table: dict[str, Any], prefix: str) -> tuple[list[str], list[str]]:
     """The fields that upstream does not know, and those whose value changes nothing here."""
-    unknown, without_effect = [], []
+    unknown = []
+    without_effect = []
     for name, value in document.items():
         path = f"{prefix}{name}"
         if name not in table:

@@ -42,7 +42,8 @@ class HealthChecks:
 
     def _app(self, name: Name) -> web.Application:
         async def answer(_: web.Request) -> web.Response:
-            count, is_healthy = self._endpoints.get(name, 0), self._is_healthy()
+            count = self._endpoints.get(name, 0)
+            is_healthy = self._is_healthy()
             body = {"service": {"namespace": name[0], "name": name[1]}, "localEndpoints": count, "serviceProxyHealthy": is_healthy}
             headers = {"X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": str(count)}
             return web.Response(

@@ -19,7 +19,8 @@ _LOCK_WAIT = ("-w", "5")  # another process may hold the xtables lock
 
 async def _run(*command: str, text: str = "") -> tuple[int, str, str]:
     """(exit code, output, errors). The input is a file in memory: a program that ends without reading it breaks no pipe."""
-    pipe, fd = asyncio.subprocess.PIPE, descriptors.memory_file("rules")
+    pipe = asyncio.subprocess.PIPE
+    fd = descriptors.memory_file("rules")
     try:
         os.write(fd, text.encode())
         os.lseek(fd, 0, os.SEEK_SET)
@@ -50,7 +51,9 @@ class Iptables:
     """Rules as last written, so that an unchanged world costs nothing."""
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool, registry: Registry, localhost_node_ports: bool = True) -> None:
-        self._cluster_cidr, self._masquerade_all, self._localhost_node_ports = cluster_cidr, masquerade_all, localhost_node_ports
+        self._cluster_cidr = cluster_cidr
+        self._masquerade_all = masquerade_all
+        self._localhost_node_ports = localhost_node_ports
         self._written = ""
         self._flows = UdpFlows()
         self._rules = registry.gauge(

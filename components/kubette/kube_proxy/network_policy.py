@@ -57,7 +57,9 @@ class _Pod:
 
 def slim_pod(pod: Object) -> Object:
     """What policies look at, so that a cache of all pods stays small, and equal where nothing of interest has changed."""
-    metadata, spec, status = pod["metadata"], pod.get("spec") or {}, pod.get("status") or {}
+    metadata = pod["metadata"]
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     containers = [*(spec.get("containers") or ()), *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always")]
     ports = [port for container in containers for port in container.get("ports") or () if port.get("name")]
     return {
@@ -71,7 +73,9 @@ def _pods(pods: Iterable[Object]) -> list[_Pod]:
     """Pods with a place in the network of pods: those of the host's network are the node's traffic, those that have ended gave their address back."""
     found = []
     for pod in map(slim_pod, pods):
-        spec, status, metadata = pod["spec"], pod["status"], pod["metadata"]
+        spec = pod["spec"]
+        status = pod["status"]
+        metadata = pod["metadata"]
         if spec["hostNetwork"] or status["phase"] in ("Succeeded", "Failed"):
             continue
         address = next((each["ip"] for each in status["podIPs"] if "." in each.get("ip", "")), "")
@@ -111,7 +115,8 @@ def compile_readable(
 
 def is_isolated(pod: Object, policies: Iterable[Object]) -> bool:
     """Whether any policy selects it."""
-    labels, namespace = pod["metadata"].get("labels") or {}, pod["metadata"]["namespace"]
+    labels = pod["metadata"].get("labels") or {}
+    namespace = pod["metadata"]["namespace"]
     selectors = [(policy.get("spec") or {}).get("podSelector") or {} for policy in policies if policy["metadata"]["namespace"] == namespace]
     try:
         return any(from_label_selector(selector).matches(labels) for selector in selectors)
@@ -123,7 +128,8 @@ class _World:
     """Who is there to be a peer, and what the policies say."""
 
     def __init__(self, policies: Sequence[Object], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]]) -> None:
-        self.pods, self._namespaces = pods, namespaces
+        self.pods = pods
+        self._namespaces = namespaces
         self._policies = [(p["metadata"]["namespace"], p.get("spec") or {}) for p in policies]
         self._selectors = [from_label_selector(spec.get("podSelector") or {}) for _, spec in self._policies]
         self._known: dict[tuple[Any, ...], Allowances] = {}
@@ -177,7 +183,8 @@ class _World:
         if not ports:
             yield ("", 0, PORT_MAX), peers
         for each in ports or ():
-            protocol, port = each.get("protocol") or "TCP", each.get("port")
+            protocol = each.get("protocol") or "TCP"
+            port = each.get("port")
             if protocol not in PROTOCOLS:
                 raise ValueError(f'protocol "{protocol}" is none of {", ".join(PROTOCOLS)}')
             if port is None:

@@ -33,7 +33,8 @@ class Nftables:
     """Knows which chains and sets it has made, so that it can go on from there."""
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool) -> None:
-        self._cluster_cidr, self._masquerade_all = cluster_cidr, masquerade_all
+        self._cluster_cidr = cluster_cidr
+        self._masquerade_all = masquerade_all
         self._written: tuple[Sequence[ServicePort], tuple[str, ...]] | None = None
         self._made: _Rules | None = None
         self._flows = UdpFlows()
@@ -48,7 +49,8 @@ class Nftables:
             self._written = (list(ports), node_port_ips)
 
     def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
-        rules, before = _Rules(self._cluster_cidr, self._masquerade_all, self._made), self._made
+        rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made)
+        before = self._made
         self._made = None  # if this fails the next attempt begins with nothing
         rules.write(ports, node_port_ips)
         if before is not None:
@@ -70,7 +72,9 @@ class _Rules:
     """One writing of all rules, over what an earlier one has made."""
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool, before: "_Rules | None") -> None:
-        self._pods, self._masquerade_all, self._before = _network(cluster_cidr), masquerade_all, before
+        self._pods = _network(cluster_cidr)
+        self._masquerade_all = masquerade_all
+        self._before = before
         self.batch = nftables.Batch(TABLE)
         self.chains: set[str] = set()
         self.affinities: set[str] = set()

@@ -31,7 +31,9 @@ class PolicyAgent:
     """The life of a node's rules."""
 
     def __init__(self, client: Client, node: str, filters: PolicyFilter) -> None:
-        self._client, self._node, self._filter = client, node, filters
+        self._client = client
+        self._node = node
+        self._filter = filters
         self._policies = Informer(client, NETWORK_POLICIES)
         self._policies.on_change(self._changed)
         self._dirty = asyncio.Event()
@@ -130,7 +132,8 @@ class PolicyAgent:
 
     async def _report(self, refused: list[tuple[Object, str]]) -> None:
         """A policy that is stored and has no effect is worse than none: say so on each, once for a reason."""
-        before, self._refused = self._refused, {meta.key(policy): reason for policy, reason in refused}
+        before = self._refused
+        self._refused = {meta.key(policy): reason for policy, reason in refused}
         new = [(policy, reason) for policy, reason in refused if before.get(meta.key(policy)) != reason]
         if not new:
             return

@@ -39,8 +39,12 @@ class Proxier:
     """Level-triggered: many changes at once are one pass."""
 
     def __init__(self, client: Client, backend: Backend, settings: Config, clock: Clock, registry: Registry) -> None:
-        node, is_node_preferred = settings.node, settings.features["PreferSameTrafficDistribution"]
-        self._backend, self._node, self._clock, self._min_sync_s = backend, node, clock, settings.min_sync_s
+        node = settings.node
+        is_node_preferred = settings.features["PreferSameTrafficDistribution"]
+        self._backend = backend
+        self._node = node
+        self._clock = clock
+        self._min_sync_s = settings.min_sync_s
         self._node_port_addresses = settings.node_port_addresses
         self._services = Informer(client, resources.SERVICES, label_selector=_NOT_HEADLESS)
         self._slices = Informer(client, resources.ENDPOINTSLICES, label_selector=_NOT_HEADLESS)
@@ -62,7 +66,8 @@ class Proxier:
         here = (self._here[0], (node["metadata"].get("labels") or {}).get("topology.kubernetes.io/zone", ""))
         network = (self.pod_network(), self._node_port_ips())
         if (here, network) != (self._here, self._known_network):
-            self._here, self._known_network = here, network
+            self._here = here
+            self._known_network = network
             self._dirty.set()
 
     def healthy(self, timeout_s: float) -> bool:
@@ -118,7 +123,8 @@ class Proxier:
         node_port_ips = self._node_port_ips()
         await self._backend.apply(ports, self.pod_network(), node_port_ips)
         await self._health_checks.apply(ports, node_port_ips)
-        is_first, self.last_updated = not self.last_updated, self._clock.monotonic()
+        is_first = not self.last_updated
+        self.last_updated = self._clock.monotonic()
         self._metrics.synced(self.last_updated - started, ports, is_first)
 
 

@@ -52,7 +52,8 @@ class _Target:
 
     def candidates(self, client: str) -> list[Endpoint]:
         """In the order to try."""
-        endpoints, affinity_s = self.wanted.endpoints, self.wanted.affinity_s
+        endpoints = self.wanted.endpoints
+        affinity_s = self.wanted.affinity_s
         if not endpoints or not self._may_connect(client):
             return []
         now = SYSTEM_CLOCK.monotonic()
@@ -105,7 +106,8 @@ def _is_in(address: str, cidr: str) -> bool:
 
 class _TcpListener:
     def __init__(self, target: _Target, scope: Scope) -> None:
-        self._target, self._scope = target, scope
+        self._target = target
+        self._scope = scope
         self._server: asyncio.Server | None = None
 
     async def start(self, address: str, port: int) -> None:
@@ -161,7 +163,8 @@ class _UdpListener(asyncio.DatagramProtocol):
     """One socket per flow towards its endpoint, forgotten when idle."""
 
     def __init__(self, target: _Target, scope: Scope) -> None:
-        self._target, self._scope = target, scope
+        self._target = target
+        self._scope = scope
         self._flows: dict[Any, tuple[asyncio.DatagramTransport, float, Endpoint]] = {}
         self.transport: asyncio.DatagramTransport | None = None
 

@@ -60,7 +60,8 @@ class Cache:
 
     def set_pod(self, pod: Object) -> None:
         """A pod that is bound, as the API server has it."""
-        key, node = key_of(pod), pod["spec"]["nodeName"]
+        key = key_of(pod)
+        node = pod["spec"]["nodeName"]
         self._assumed.discard(key)
         if is_terminal(pod) or self._places.get(key) != node:
             self.remove_pod(key)

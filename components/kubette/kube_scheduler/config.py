@@ -82,10 +82,12 @@ def _read(path: str) -> Object:
 
 
 def _of_document(document: Object, features: feature_gates.FeatureGates) -> Config:
-    connection, extenders = document.get("clientConnection", {}), document.get("extenders", [])
+    connection = document.get("clientConnection", {})
+    extenders = document.get("extenders", [])
     _note_without_effect(document | connection)
     _check_extenders(extenders)
-    initial_s, max_s = document.get("podInitialBackoffSeconds", queue.INITIAL_BACKOFF_S), document.get("podMaxBackoffSeconds", queue.MAX_BACKOFF_S)
+    initial_s = document.get("podInitialBackoffSeconds", queue.INITIAL_BACKOFF_S)
+    max_s = document.get("podMaxBackoffSeconds", queue.MAX_BACKOFF_S)
     if max_s < initial_s:
         raise ShapeError(f"podMaxBackoffSeconds: Invalid value: {max_s:g}: must be greater than or equal to PodInitialBackoffSeconds")
     ignored = [one["name"] for extender in extenders for one in extender.get("managedResources", ()) if one.get("ignoredByScheduler")]
@@ -118,7 +120,8 @@ def _check_extenders(extenders: list[Object]) -> None:
 def _arguments(entries: list[Object], path: str) -> dict[str, Object]:
     found: dict[str, Object] = {}
     for index, entry in enumerate(entries):
-        name, args = entry["name"], entry.get("args", {})
+        name = entry["name"]
+        args = entry.get("args", {})
         if name in found:
             raise ShapeError(f'{path}[{index}]: Duplicate value: "{name}"')
         if name in config_fields.ARGUMENTS:

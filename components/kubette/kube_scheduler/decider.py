@@ -30,8 +30,10 @@ _SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
 
 class Decider:
     def __init__(self, factory: InformerFactory, extenders: Sequence[Extender] = ()) -> None:
-        self.cache, self.nominations = Cache(), Nominations()
-        self._extenders, self._rng = extenders, random.Random()
+        self.cache = Cache()
+        self.nominations = Nominations()
+        self._extenders = extenders
+        self._rng = random.Random()
         self._on_arrays: Callable[[Profile], Profile] | None = None
         self._namespace_labels = _mirror(factory.informer(resources.NAMESPACES), meta.labels)
         self._storage = Storage(*(_mirror(factory.informer(resource), lambda one: one) for resource in STORAGE))
@@ -45,7 +47,8 @@ class Decider:
         factory.informer(resources.PODS).add_handler(Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted))
 
     def _pod(self, old: Object | None, pod: Object) -> None:
-        key, node = meta.key(pod), pod["spec"].get("nodeName")
+        key = meta.key(pod)
+        node = pod["spec"].get("nodeName")
         if node:
             self.cache.set_pod(pod)
         if node or is_terminal(pod) or meta.is_being_deleted(pod) or self.cache.is_assumed(key):
@@ -63,7 +66,8 @@ class Decider:
 
     def _default_selector(self, pod: Object) -> selectors.Selector:
         """Matches the pods that belong together with this one: by its services and its controller."""
-        namespace, labels = meta.namespace(pod), meta.labels(pod).items()
+        namespace = meta.namespace(pod)
+        labels = meta.labels(pod).items()
         served = ((service.get("spec") or {}).get("selector") for service in self._services.store.by_index("namespace", namespace))
         found = [{"matchLabels": selector} for selector in served if selector and selector.items() <= labels]
         owner = meta.controller_of(pod)
@@ -88,7 +92,8 @@ class Decider:
         return [one for one in self._extenders if one.is_asked(pod, verb)]
 
     def _refused_by_plugins(self, policy: Policy, pod: Object) -> dict[str, Rejection]:
-        profile, snapshot = self.profile(policy), self.snapshot()
+        profile = self.profile(policy)
+        snapshot = self.snapshot()
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
             refused = profile.rejections(pod, snapshot, snapshot.nodes)
         if has_guests:
@@ -98,7 +103,8 @@ class Decider:
 
     async def filter(self, policy: Policy, pod: Object) -> tuple[list[NodeInfo], dict[str, Rejection]]:
         """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
-        refused, snapshot = self._refused_by_plugins(policy, pod), self.snapshot()
+        refused = self._refused_by_plugins(policy, pod)
+        snapshot = self.snapshot()
         for extender in self.extenders_of(pod, "filterVerb"):
             refused |= await _answer(extender.filter(pod, remaining(snapshot, refused)), extender.is_ignorable, {})
             snapshot = Snapshot([node for node in snapshot.nodes if self.cache.node(node.name) is node])
@@ -128,10 +134,12 @@ class Decider:
 
     async def make_room(self, policy: Policy, pod: Object, failure: FitError) -> preemption.Candidate | None:
         """Who would have to go; if nobody can, `failure` is told why. Raises SchedulingError."""
-        profile, snapshot = self.profile(policy), self.snapshot()
+        profile = self.profile(policy)
+        snapshot = self.snapshot()
         if not snapshot.nodes or "DefaultPreemption" not in policy.enabled["postFilter"]:
             return None
-        promised, args = self.nominations.node_of(meta.key(pod)), policy.arguments.get("DefaultPreemption")
+        promised = self.nominations.node_of(meta.key(pod))
+        args = policy.arguments.get("DefaultPreemption")
         with self.nominations.seen_by(pod, self.cache.node):
             verdict = preemption.preempt(profile, pod, snapshot, failure, self._budgets.list(), promised, args)
         failure.post_filter = verdict.message

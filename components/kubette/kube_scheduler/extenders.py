@@ -28,8 +28,10 @@ class Extender:
     """Each verb raises SchedulingError."""
 
     def __init__(self, config: Object, client: Client) -> None:
-        self._config, self._client = config, client
-        self.name, self.is_ignorable = str(config["urlPrefix"]), bool(config.get("ignorable"))
+        self._config = config
+        self._client = client
+        self.name = str(config["urlPrefix"])
+        self.is_ignorable = bool(config.get("ignorable"))
         self._managed = {one["name"] for one in config.get("managedResources", ())}
         self._knows_nodes = config.get("nodeCacheCapable")
 

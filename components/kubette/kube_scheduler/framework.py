@@ -60,7 +60,8 @@ class Plugin:
 
     def __init__(self, args: Object | None = None) -> None:
         kind = type(self)
-        self.name, self.args = kind.__name__, args or {}
+        self.name = kind.__name__
+        self.args = args or {}
         self.is_filter = (kind.pre_filter, kind.filter) != (Plugin.pre_filter, Plugin.filter)
         self.is_scorer = kind.score is not Plugin.score
 

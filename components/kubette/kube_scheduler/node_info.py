@@ -104,7 +104,8 @@ class NodeInfo:
     def add_pod(self, pod: Object) -> None:
         """A new one, or a newer state of one that is here."""
         key = meta.key(pod)
-        known, self.pods[key] = self.pods.get(key), pod
+        known = self.pods.get(key)
+        self.pods[key] = pod
         self.pods_with_affinity.pop(key, None)
         if has_pod_affinity(pod):
             self.pods_with_affinity[key] = pod

@@ -29,7 +29,8 @@ class Nominations:
 
     def follow(self, old: Object | None, pod: Object) -> None:
         """What the API server says of a pod without a node. Its silence counts only once it had spoken: our own word may be on its way there."""
-        before, now = (((one or {}).get("status") or {}).get("nominatedNodeName") or "" for one in (old, pod))
+        before = ((old or {}).get("status") or {}).get("nominatedNodeName") or ""
+        now = ((pod or {}).get("status") or {}).get("nominatedNodeName") or ""
         if now:
             self.add(pod, now)
         elif before:

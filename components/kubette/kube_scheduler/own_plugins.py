@@ -34,7 +34,10 @@ def load(name: str, args: Object) -> Plugin | None:
 class _Guarded(Plugin):
     def __init__(self, name: str, plugin: Plugin) -> None:
         super().__init__(plugin.args)
-        self.name, self.is_filter, self.is_scorer, self._plugin = name, plugin.is_filter, plugin.is_scorer, plugin
+        self.name = name
+        self.is_filter = plugin.is_filter
+        self.is_scorer = plugin.is_scorer
+        self._plugin = plugin
 
     def _run(self, point: str, method: Callable[..., T], *arguments: Any) -> T:
         try:

@@ -82,7 +82,8 @@ def _victims_on(profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapsho
     if not node.priorities or min(node.priorities) >= priority(pod):
         return _NO_VICTIMS
     lower = [p for p in node.pods.values() if priority(p) < priority(pod)]
-    victims, violations = [], 0
+    victims = []
+    violations = 0
     try:
         for each in lower:
             node.remove_pod(each)

@@ -21,7 +21,9 @@ from kubette.kube_scheduler.plugins.volume_restrictions import VolumeRestriction
 from kubette.kube_scheduler.plugins.volume_zone import VolumeZone
 
 DEFAULT_SCHEDULER = "default-scheduler"
-_FILTERS, _SCORES, _BINDS = ("preFilter", "filter"), ("preScore", "score"), ("reserve", "preBind")
+_FILTERS = ("preFilter", "filter")
+_SCORES = ("preScore", "score")
+_BINDS = ("reserve", "preBind")
 _POINTS_OF: dict[str, tuple[str, ...]] = {
     "SchedulingGates": ("preEnqueue",),
     "PrioritySort": ("queueSort",),
@@ -73,7 +75,9 @@ def build(entry: Object, release: Release, features: FeatureGates, load: Callabl
     made += [TaintToleration(release), PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"])]
     is_from_1_36 = (release.major, release.minor) >= (1, 36)
     made.append(NodeResourcesBalancedAllocation(arguments.get("NodeResourcesBalancedAllocation"), scores_the_change=is_from_1_36))
-    plugins, points_of, changes = {one.name: one for one in made}, dict(_POINTS_OF), entry.get("plugins", {})
+    plugins = {one.name: one for one in made}
+    points_of = dict(_POINTS_OF)
+    changes = entry.get("plugins", {})
     for point, change in changes.items():
         interface = f"{point[0].upper()}{point[1:]}Plugin"
         for name in _named(change, "enabled"):

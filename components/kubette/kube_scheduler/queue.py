@@ -57,7 +57,8 @@ class SchedulingQueue:
         if waiting is None:
             self.add(pod, now)
             return
-        old, waiting.pod = waiting.pod, pod
+        old = waiting.pod
+        waiting.pod = pod
         changed = old["spec"] != pod["spec"] or old["metadata"].get("labels") != pod["metadata"].get("labels")
         if changed:
             self._move([key], now)

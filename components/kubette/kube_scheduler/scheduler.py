@@ -56,9 +56,14 @@ class Scheduler:
     ) -> None:
         features = features or FeatureGates(version.git_version())
         self._tracks_generation = features["PodObservedGenerationTracking"]
-        self._client, self._policies, self._decider, self._recorders = client, config.policies, decider, recorders
-        self._clock, self._metrics = clock, metrics
-        self._cache, self._nominations = decider.cache, decider.nominations
+        self._client = client
+        self._policies = config.policies
+        self._decider = decider
+        self._recorders = recorders
+        self._clock = clock
+        self._metrics = metrics
+        self._cache = decider.cache
+        self._nominations = decider.nominations
         self._queue = SchedulingQueue(config.initial_backoff_s, config.max_backoff_s)
         metrics.queues.append(self._queue.pending)
         self._wake = asyncio.Event()
@@ -79,7 +84,8 @@ class Scheduler:
             self._move_all()
 
     def _pod(self, old: Object | None, pod: Object) -> None:
-        key, now = key_of(pod), self._clock.monotonic()
+        key = key_of(pod)
+        now = self._clock.monotonic()
         if pod["spec"].get("nodeName"):
             self._queue.done(key)
             if old is None or not old["spec"].get("nodeName"):
@@ -131,7 +137,8 @@ class Scheduler:
             return
 
     async def _schedule_one(self, waiting: Waiting, scope: Scope) -> None:
-        pod, started = waiting.pod, self._clock.monotonic()
+        pod = waiting.pod
+        started = self._clock.monotonic()
         policy = self._policies[_scheduler_name(pod)]
         try:
             try:
@@ -162,7 +169,8 @@ class Scheduler:
             yield
 
     async def _bind(self, policy: Policy, waiting: Waiting, node: str, volumes: Choice | None, started: float) -> None:
-        pod, key = waiting.pod, key_of(waiting.pod)
+        pod = waiting.pod
+        key = key_of(waiting.pod)
         try:
             if volumes is not None:
                 await self._volumes.bind(pod, volumes, node, policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S))

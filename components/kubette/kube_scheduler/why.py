@@ -29,7 +29,8 @@ from kubette.stdx.tasks import Scope
 
 def main(argv: Sequence[str]) -> int:
     """The one argument is the pod. The last line printed is the explanation, `{"error": …}`, or `{}` when none of its schedulers is here."""
-    pod, answer = json.loads(argv[0]), {}
+    pod = json.loads(argv[0])
+    answer = {}
     for root, words in _schedulers():
         try:
             options = config.flag_set().parse(words)

@@ -76,9 +76,19 @@ class Agent:
         measures: Measures,
         resync_s: float,
     ) -> None:
-        self._cri, self._pods, self._runner, self._volumes, self._objects, self._inputs = cri, pods, runner, volumes, objects, inputs
-        self._recorder, self._clock, self._release, self._features = recorder, clock, release, features
-        self._node, self._groups, self._mirrors_changed = node, groups, mirrors_changed
+        self._cri = cri
+        self._pods = pods
+        self._runner = runner
+        self._volumes = volumes
+        self._objects = objects
+        self._inputs = inputs
+        self._recorder = recorder
+        self._clock = clock
+        self._release = release
+        self._features = features
+        self._node = node
+        self._groups = groups
+        self._mirrors_changed = mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
         self._cluster_clock = ClusterClock(clock)
         self._rejected: set[str] = set()

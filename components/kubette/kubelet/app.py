@@ -86,7 +86,9 @@ async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> 
 
 
 async def _run(settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack) -> None:
-    release, clock, metrics = version.major_minor(), SYSTEM_CLOCK, Registry()
+    release = version.major_minor()
+    clock = SYSTEM_CLOCK
+    metrics = Registry()
     cluster_clock = ClusterClock(clock)
     settings.features.show(metrics)
     process_metrics.register_component(metrics)
@@ -163,7 +165,8 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
     )
     web = None
     if settings.static_pod_url:
-        headers, period_s = settings.static_pod_url_header, settings.http_check_frequency_s
+        headers = settings.static_pod_url_header
+        period_s = settings.http_check_frequency_s
         web = UrlSource(settings.static_pod_url, headers, settings.node_name, clock, period_s, agent.put_pod, agent.remove_pod, may_reference)
         scope.start(web.run(), name="url source")
     api = ApiSource(client, settings.node_name, agent.put_pod, agent.remove_pod) if client else None

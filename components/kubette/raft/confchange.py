@@ -63,7 +63,9 @@ def restore(state: ConfState) -> Config:
 
 
 def _changed(config: Config, changes: Sequence[Change]) -> Config:
-    voters, learners, learners_next = set(config.voters), set(config.learners), set(config.learners_next)
+    voters = set(config.voters)
+    learners = set(config.learners)
+    learners_next = set(config.learners_next)
     for kind, node in changes:
         if node == NO_NODE or kind is ConfChangeType.UPDATE_NODE:
             continue

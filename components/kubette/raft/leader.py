@@ -108,7 +108,8 @@ def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
     if raft.uncommitted_size and raft.uncommitted_size + size > raft.options.max_uncommitted_size:
         return False
     raft.uncommitted_size += size
-    term, index = raft.term, raft.log.last_index
+    term = raft.term
+    index = raft.log.last_index
     raft.log.append([Entry(term, index + place, entry.data, entry.type) for place, entry in enumerate(entries, 1)])
     return True
 
@@ -147,7 +148,8 @@ def _maybe_commit(raft: Member) -> bool:
     if not raft.log.maybe_commit(min(raft.tracker.committed(), raft.log.last_index), raft.term):
         return False
     if raft.pending_reads and committed_in_term(raft):
-        pending, raft.pending_reads = raft.pending_reads, []
+        pending = raft.pending_reads
+        raft.pending_reads = []
         for message in pending:
             _read_index(raft, message)
     return True

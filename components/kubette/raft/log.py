@@ -142,7 +142,8 @@ class RaftLog:
 
     def restore(self, snapshot: Snapshot) -> None:
         """Replace the whole log by a snapshot received."""
-        self.offset, self.offset_term = snapshot.index, snapshot.term
+        self.offset = snapshot.index
+        self.offset_term = snapshot.term
         self._entries = []
         self.snapshot = self.pending_snapshot = snapshot
         self.committed = self.stable = snapshot.index
@@ -155,4 +156,5 @@ class RaftLog:
         term = self.term(index)
         assert term is not None
         del self._entries[: index - self.offset]
-        self.offset, self.offset_term = index, term
+        self.offset = index
+        self.offset_term = term

@@ -178,16 +178,19 @@ class Member:
         self.campaign(campaign)
 
     def _committed_conf_change_waits(self) -> bool:
-        low, high = max(self.log.applied, self.log.offset) + 1, self.log.committed + 1
+        low = max(self.log.applied, self.log.offset) + 1
+        high = self.log.committed + 1
         return low < high and any(entry.type is not EntryType.NORMAL for entry in self.log.slice(low, high))
 
     def campaign(self, campaign: Campaign) -> None:
         if campaign is Campaign.PRE_ELECTION:
             self.become_pre_candidate()
-            request, term = MessageType.PRE_VOTE, self.term + 1
+            request = MessageType.PRE_VOTE
+            term = self.term + 1
         else:
             self.become_candidate()
-            request, term = MessageType.VOTE, self.term
+            request = MessageType.VOTE
+            term = self.term
         if self.poll(self.id, granted=True) is VoteResult.WON:
             # A single voter decides alone. A vote that counts must be on disk, one's own too: see `Raft.vote_persisted`.
             if campaign is Campaign.PRE_ELECTION:
@@ -207,7 +210,8 @@ class Member:
     def send(self, message: Message) -> None:
         """Queue a message, with sender (unless it is passed on) and term filled in; promises wait until the disk has them."""
         kind = message.type
-        sender, term = message.from_ or self.id, message.term
+        sender = message.from_ or self.id
+        term = message.term
         if kind in _CARRY_TERM:
             assert term, f"term should be set when sending {kind.name}"
         elif kind is not MessageType.PROP and kind is not MessageType.READ_INDEX:  # those belong to no term

@@ -182,14 +182,18 @@ class Node:
     def take_immediate(self) -> tuple[Sequence[Message], Sequence[ReadState]]:
         """What depends on nothing that is still to be persisted, also while a Ready is under way: requests of a leader, reads."""
         out = self.raft.out
-        messages, read_states = out.messages, out.read_states
-        out.messages, out.read_states = [], []
+        messages = out.messages
+        read_states = out.read_states
+        out.messages = []
+        out.read_states = []
         return messages, read_states
 
     def has_ready(self) -> bool:
         if self._under_way is not None:
             return False
-        raft, log, out = self.raft, self.raft.log, self.raft.out
+        raft = self.raft
+        log = self.raft.log
+        out = self.raft.out
         return bool(
             out.messages
             or out.messages_after_persist
@@ -204,9 +208,11 @@ class Node:
 
     def ready(self) -> Ready:
         assert self._under_way is None, "the Ready before was not advanced"
-        raft, out = self.raft, self.raft.out
+        raft = self.raft
+        out = self.raft.out
         raft.out = Outbox()
-        soft_state, hard_state = SoftState(raft.lead, raft.role), raft.hard_state
+        soft_state = SoftState(raft.lead, raft.role)
+        hard_state = raft.hard_state
         entries = raft.log.unstable_entries()
         committed = raft.log.next_committed_entries(raft.options.max_committed_size_per_ready)
         changed = hard_state != self._hard_state
@@ -223,13 +229,15 @@ class Node:
             # Who could tell again that a member was removed may be that member, and gone by then: a cluster of two would wait for its vote for ever.
             must_sync=bool(entries) or hard_state[:2] != self._hard_state[:2] or any(entry.type is not EntryType.NORMAL for entry in committed),
         )
-        self._soft_state, self._hard_state = soft_state, hard_state
+        self._soft_state = soft_state
+        self._hard_state = hard_state
         self._under_way = ready
         return ready
 
     def advance(self) -> None:
         """The Ready under way is carried out: persisted, sent, applied."""
-        ready, self._under_way = self._under_way, None
+        ready = self._under_way
+        self._under_way = None
         assert ready is not None, "nothing to advance"
         log = self.raft.log
         if ready.snapshot is not None and log.pending_snapshot is ready.snapshot:
@@ -243,5 +251,6 @@ class Node:
         if self._hard_state[:2] == (self.raft.term, self.raft.id):
             self.raft.vote_persisted()
         if self._held is not None:
-            held, self._held = self._held, None
+            held = self._held
+            self._held = None
             self.raft.step(held)

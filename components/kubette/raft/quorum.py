@@ -44,7 +44,8 @@ def joint_committed_index(incoming: Sequence[int], outgoing: Sequence[int], matc
 
 def joint_vote_result(incoming: Sequence[int], outgoing: Sequence[int], votes: Mapping[int, bool]) -> VoteResult:
     """Won only if both majorities say yes, lost as soon as one says no."""
-    first, second = vote_result(incoming, votes), vote_result(outgoing, votes)
+    first = vote_result(incoming, votes)
+    second = vote_result(outgoing, votes)
     if first is second:
         return first
     if VoteResult.LOST in (first, second):

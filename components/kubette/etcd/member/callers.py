@@ -24,7 +24,9 @@ class Callers:
     """`linearizable` is done when this member has applied all that was acknowledged before."""
 
     def __init__(self, state: State, clock: Clock, linearizable: Callable[[], "asyncio.Future[None]"]) -> None:
-        self._state, self._clock, self._linearizable = state, clock, linearizable
+        self._state = state
+        self._clock = clock
+        self._linearizable = linearizable
         self.jwt: JwtTokens | None = None
         self._credentials: ContextVar[Credentials | None] = ContextVar("credentials", default=None)
         self._false_token = ""  # the last one that was found out
@@ -52,7 +54,8 @@ class Callers:
 
     def current(self) -> Caller | None:
         """Who makes the call under way; None when nobody said. Raises RpcError for a token that is not valid (any more)."""
-        credentials, auth = self._credentials.get(), self._state.auth
+        credentials = self._credentials.get()
+        auth = self._state.auth
         if credentials is None or not auth.enabled:
             return None
         if token := credentials.token.removeprefix("Bearer "):

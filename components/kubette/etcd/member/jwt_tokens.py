@@ -19,7 +19,11 @@ class JwtTokens:
     """Signs if it has the private key, verifies in any case."""
 
     def __init__(self, method: str, public_key: bytes, private_key: bytes, ttl_s: float, clock: Clock) -> None:
-        self._method, self._public_key, self._private_key, self._ttl_s, self._clock = method, public_key, private_key, ttl_s, clock
+        self._method = method
+        self._public_key = public_key
+        self._private_key = private_key
+        self._ttl_s = ttl_s
+        self._clock = clock
 
     def sign(self, caller: Caller) -> str:
         """Raises RpcError when this member can only verify."""

@@ -21,7 +21,10 @@ class LeaseExpirer:
     """`wake` is set when a lease may end sooner than was known."""
 
     def __init__(self, state: State, clock: Clock, proposals: Proposals, election_s: float) -> None:
-        self._state, self._clock, self._proposals, self._election_s = state, clock, proposals, election_s
+        self._state = state
+        self._clock = clock
+        self._proposals = proposals
+        self._election_s = election_s
         self._is_leader = False
         self._term_led = 0  # the last one that this member knew itself to lead in
         self._lead_s = cluster_time.lead_s()

@@ -32,8 +32,12 @@ class Proposals:
     def __init__(
         self, member_id: int, state: State, limits: Limits, clock: Clock, callers: Callers, has_leader: Callable[[], bool], rng: random.Random | None
     ) -> None:
-        self._member_id, self._state, self._limits, self._clock = member_id, state, limits, clock
-        self._callers, self._has_leader = callers, has_leader
+        self._member_id = member_id
+        self._state = state
+        self._limits = limits
+        self._clock = clock
+        self._callers = callers
+        self._has_leader = has_leader
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
         self._deadlines: deque[tuple[float, int]] = deque()
         self._proposed: deque[tuple[int, Sequence[int]]] = deque()  # (term of the leader they went to, request ids)
@@ -67,7 +71,8 @@ class Proposals:
 
     def check_quota(self) -> None:
         """Refuse what would grow a full database, and say so to all members (upstream's quota). Raises RpcError."""
-        quota, state = self._limits.quota_bytes, self._state
+        quota = self._limits.quota_bytes
+        state = self._state
         if quota <= 0 or state.size <= quota:
             return
         if (NOSPACE, self._member_id) not in state.alarms:

@@ -152,7 +152,8 @@ class Server:
             else:
                 self.proposals.fail_lost(entry.term)
             if entry.index >= state.applied_index:  # the database of a 3.4 has no term
-                state.applied_index, state.applied_term = entry.index, entry.term
+                state.applied_index = entry.index
+                state.applied_term = entry.term
         self.reads.applied()
         if state.hub.has_unsynced():
             self.sync_watchers.set()
@@ -219,7 +220,8 @@ class Server:
             self.leases.promote(self.node.term)
         elif self.is_leader and not is_leader:
             self.leases.demote()
-        self.lead, self.is_leader = lead, is_leader
+        self.lead = lead
+        self.is_leader = is_leader
         self.leases.wake.set()
 
     async def move_leader(self, target: int) -> None:

@@ -31,8 +31,13 @@ class Snapshots:
     raft: RaftLoop
 
     def __init__(self, state: State, directory: Path, disk: Disk, limits: Limits, clock: Clock, measures: Measures, departure: Departure) -> None:
-        self._state, self._directory, self._disk, self._limits = state, directory, disk, limits
-        self._clock, self._measures, self._departure = clock, measures, departure
+        self._state = state
+        self._directory = directory
+        self._disk = disk
+        self._limits = limits
+        self._clock = clock
+        self._measures = measures
+        self._departure = departure
         self._running: asyncio.Future[None] | None = None
         self._snapshot_index = state.applied_index
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
@@ -122,10 +127,16 @@ class Snapshots:
         finally:
             self.installing = False
         state = self._state
-        state.store, state.lessor.leases, state.membership.members = fresh.store, fresh.lessor.leases, fresh.membership.members
-        state.lessor._lease_of, state.lessor._expiries = fresh.lessor._lease_of, []
-        state.membership.removed, state.membership.version = fresh.membership.removed, fresh.membership.version
-        state.alarms, state.applied_index, state.applied_term = fresh.alarms, snapshot.index, snapshot.term
+        state.store = fresh.store
+        state.lessor.leases = fresh.lessor.leases
+        state.membership.members = fresh.membership.members
+        state.lessor._lease_of = fresh.lessor._lease_of
+        state.lessor._expiries = []
+        state.membership.removed = fresh.membership.removed
+        state.membership.version = fresh.membership.version
+        state.alarms = fresh.alarms
+        state.applied_index = snapshot.index
+        state.applied_term = snapshot.term
         state.downgrade, state.high_water = fresh.downgrade, state.size_in_use
         fresh.auth.keep_tokens(state.auth)
         state.auth = fresh.auth

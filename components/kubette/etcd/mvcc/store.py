@@ -97,7 +97,8 @@ class Store:
         `latest` is the revision of what is live, where a transaction under way has changed something.
         """
         self.check_revision(at)
-        index, records = self._index, self._records
+        index = self._index
+        records = self._records
         if 0 < at < (latest or self.current):
             before = revision.end_of(at)
             revisions = [found for name in self.keys_in(key, range_end) if (found := key_index.get(index[name], before))]
@@ -128,7 +129,8 @@ class Store:
     def _put(self, at: int, key: bytes, value: bytes, lease: int) -> Change:
         known = self._index.get(key)
         previous = None
-        created, version = at, 1
+        created = at
+        version = 1
         main = revision.main_of(at)
         if known is None:
             self._index[key] = at
@@ -139,7 +141,8 @@ class Store:
                 previous = self._records[live]
                 self._garbage.append((main, key))
             generation = entry.put(at)
-            created, version = generation.created, generation.version
+            created = generation.created
+            version = generation.version
         record = KeyValue(
             key=key, create_revision=revision.main_of(created), mod_revision=main, version=version, value=value, lease=lease
         ).SerializeToString()
@@ -241,7 +244,8 @@ class Store:
     def hashing(self, main: int = 0) -> Callable[[], int]:
         """`hash_kv` as of now, for another thread to work out: it takes seconds in a large store. Raises CompactedError, FutureRevisionError."""
         self.check_revision(main)
-        until, compacted = revision.end_of(main or self.current), self.compacted
+        until = revision.end_of(main or self.current)
+        compacted = self.compacted
         # What a compaction is about to remove does not count: only some of the members may have done so already.
         compacted_until = revision.end_of(max(0, compacted))
         kept = {seen for known in self._index.values() if (seen := key_index.get(known, until))} if compacted > 0 else set()
@@ -273,7 +277,11 @@ class Store:
         leases: dict[bytes, int] = {}
         self.compacted = compacted
         current = max(1, compacted)
-        index, records, order, decode, size = self._index, self._records, self._order, KeyValue.FromString, 0
+        index = self._index
+        records = self._records
+        order = self._order
+        decode = KeyValue.FromString
+        size = 0
         for bucket_key, record in items:
             at, tombstone = revision.from_key(bucket_key)
             main = revision.main_of(at)
@@ -292,7 +300,8 @@ class Store:
                 self._tombstones.add(at)
                 self._garbage.append((main, key))
             else:
-                created, version = pair.create_revision, pair.version
+                created = pair.create_revision
+                version = pair.version
                 if known is None and version == 1 and created == main:
                     index[key] = at
                 else:

@@ -122,7 +122,8 @@ class WatcherHub:
                 watcher.next_revision = max(watcher.next_revision, self.store.current + 1)
                 self._unsynced[watcher] = None
         self.store = store
-        self._by_key, self._by_range = {}, {}
+        self._by_key = {}
+        self._by_range = {}
 
     def has_unsynced(self) -> bool:
         return bool(self._unsynced)
@@ -133,7 +134,8 @@ class WatcherHub:
 
     def sync(self) -> bool:
         """Feed the unsynced watchers from history, in turns and one batch or so in all; answers whether any of them made progress."""
-        progressed, fed = False, 0
+        progressed = False
+        fed = 0
         for watcher in list(self._unsynced):
             if fed >= BATCH_BYTES:
                 break
@@ -161,7 +163,8 @@ class WatcherHub:
     def _batch(self, start: int) -> tuple[list[Change], int, int]:
         """Changes from revision `start` on, the revision to go on from, and what they count. Raises CompactedError."""
         changes: list[Change] = []
-        size, following = 0, start
+        size = 0
+        following = start
         while size < BATCH_BYTES and following <= self.store.current:
             more, following = self.store.changes_since(following, 1)  # of a single revision
             changes += more

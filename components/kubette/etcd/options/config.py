@@ -145,7 +145,8 @@ def check(options: Options) -> Config:
     for name, newer in flag_table.RENAMED.items():
         if name in options.changed:
             setattr(options, newer.replace("-", "_"), getattr(options, name.replace("-", "_")))
-    heartbeat, election = options.heartbeat_interval, options.election_timeout
+    heartbeat = options.heartbeat_interval
+    election = options.election_timeout
     _check_times(heartbeat, election)
     _check_words(options)
     _check_urls(options)
@@ -333,7 +334,8 @@ def _versions(options: Options) -> dict[str, Any]:
     for version in (options.tls_min_version, options.tls_max_version):
         if version not in ("", "TLS1.2", "TLS1.3"):
             raise FlagError(f'unexpected TLS version "{version}" (must be one of: TLS1.2, TLS1.3)')
-    lowest, highest = options.tls_min_version, options.tls_max_version
+    lowest = options.tls_min_version
+    highest = options.tls_max_version
     if highest and lowest > highest:
         raise FlagError(f"min version ({lowest}) is greater than max version ({highest})")
     if lowest == "TLS1.3" and options.cipher_suites:

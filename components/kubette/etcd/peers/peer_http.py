@@ -19,7 +19,8 @@ Answer = tuple[int, dict[str, str], bytes]
 async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL_TIMEOUT_S) -> Connection:
     """Connect to a peer URL within `timeout_s`; a TLS handshake has its own time after that. Raises OSError, TimeoutError."""
     parts = urlsplit(url)
-    secure, is_path = parts.scheme in ("https", "unixs"), parts.scheme in ("unix", "unixs")
+    secure = parts.scheme in ("https", "unixs")
+    is_path = parts.scheme in ("unix", "unixs")
     async with asyncio.timeout(timeout_s):
         if is_path:
             reader, writer = await asyncio.open_unix_connection(parts.netloc + parts.path)

@@ -65,7 +65,8 @@ def is_among(names: Iterable[str], found: Iterable[str]) -> bool:
 
 def address_verdict(certificate: Certificate, remote: str) -> bool | None:
     """Whether a member calls from where its certificate says it lives; None when its DNS names must be looked up to know."""
-    addresses, names = _alternatives(certificate, "IP Address"), dns_names(certificate)
+    addresses = _alternatives(certificate, "IP Address")
+    names = dns_names(certificate)
     if not addresses and not names:
         return True
     if addresses and names_host(certificate, remote):

@@ -149,7 +149,8 @@ class PeerSnapshots:
     async def receive(self, request: Request, sender: int, known: Callable[[], Peer]) -> Response:
         """`known` answers the sender, or refuses it: only after what it sends has turned out to be a snapshot."""
         began = self._server.clock.monotonic()
-        transfer, offset = (request.headers.get(name.lower(), "") for name in (TRANSFER_HEADER, OFFSET_HEADER))
+        transfer = request.headers.get(TRANSFER_HEADER.lower(), "")
+        offset = request.headers.get(OFFSET_HEADER.lower(), "")
         if offset and (not offset.isdigit() or len(offset) > 18):
             raise BadRequest(400, "invalid snapshot offset")
         body = ChunkedBody(request.reader) if request.is_chunked else request.reader

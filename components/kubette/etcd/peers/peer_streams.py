@@ -15,7 +15,9 @@ MAX_MESSAGE_BYTES = 512 << 20
 KINDS = MESSAGE, APPENDS = "message", "msgapp"  # the last part but one of the streams' paths
 _LENGTH = struct.Struct(">Q")
 _KIND_AND_LENGTH = struct.Struct(">BQ")
-_HEARTBEAT, _CONTINUATION, _WHOLE = 0, 1, 2
+_HEARTBEAT = 0
+_CONTINUATION = 1
+_WHOLE = 2
 _LINK_HEARTBEAT = raft_codec.message_bytes(Message(MessageType.HEARTBEAT))
 
 
@@ -90,7 +92,8 @@ class AppendWriter:
 
 class AppendReader:
     def __init__(self, sender: int, receiver: int) -> None:
-        self._sender, self._receiver = sender, receiver
+        self._sender = sender
+        self._receiver = receiver
         self._buffer = b""
         self._term = self._index = 0
 
@@ -139,7 +142,8 @@ class AppendReader:
         if size < at + 8:
             return None
         (commit,) = _LENGTH.unpack_from(buffer, at)
-        term, index = self._term, self._index
+        term = self._term
+        index = self._index
         self._index += count
         return Message(MessageType.APP, self._receiver, self._sender, term, term, index, raft_codec.entries_of(parts), commit), at + 8
 

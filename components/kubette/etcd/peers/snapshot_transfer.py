@@ -18,7 +18,8 @@ from kubette.raft.messages import Snapshot
 
 KEPT_S = 300.0  # what nobody goes on with for so long is given up, by either side
 CHUNK_BYTES = 1 << 20
-TRANSFER_HEADER, OFFSET_HEADER = "X-Raft-Snapshot-Transfer", "X-Raft-Snapshot-Offset"
+TRANSFER_HEADER = "X-Raft-Snapshot-Transfer"
+OFFSET_HEADER = "X-Raft-Snapshot-Offset"
 _PARTIAL = ".snap.db.part"
 _WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # somebody may have put a copy of his own beside them
 

@@ -136,7 +136,8 @@ class Transport:
 
     def send(self, messages: Sequence[Message]) -> list[Message]:
         """Hand messages to the streams; what cannot be sent is dropped, Raft is told, and it is answered."""
-        dropped, monotonic = [], self._server.clock.monotonic
+        dropped = []
+        monotonic = self._server.clock.monotonic
         for message in messages:
             peer = self._peers.get(message.to)
             if peer is None:
@@ -177,7 +178,9 @@ class Transport:
         """Send what waits for no stream, one after the other. When one fails, the others would too."""
         while True:
             message = await peer.posts.get()
-            body, at, began = raft_codec.message_bytes(message), peer.at, self._server.clock.monotonic()
+            body = raft_codec.message_bytes(message)
+            at = peer.at
+            began = self._server.clock.monotonic()
             try:
                 status, _, answer = await self._caller.ask(peer, "POST", PIPELINE_PATH, body)
                 if status != 204:
@@ -309,7 +312,8 @@ class Transport:
 
     def _check(self, request: Request) -> int:
         """Who asks; refused unless it is a member of this cluster, and means this member if it says so."""
-        said, min_cluster = (request.headers.get(name, "2.0.0") for name in ("x-server-version", "x-min-cluster-version"))
+        said = request.headers.get("x-server-version", "2.0.0")
+        min_cluster = request.headers.get("x-min-cluster-version", "2.0.0")
         if not version.is_compatible(said, min_cluster, self._versions.own):
             raise BadRequest(412, "incompatible version")
         if (theirs := request.headers.get("x-etcd-cluster-id")) != f"{self._server.cluster_id:x}":

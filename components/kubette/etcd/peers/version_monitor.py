@@ -51,11 +51,13 @@ class VersionMonitor:
         members = self._server.state.membership
         others = [member for member in members.sorted() if member.id != self._server.member_id]
         found = await asyncio.gather(*(self._ask(member) for member in others))
-        running, target = [self.own, *found], self._server.state.downgrade
+        running = [self.own, *found]
+        target = self._server.state.downgrade
         if target and target == members.version and all(each and version.cluster_version(each) == target for each in running):
             await self._end_downgrade()
         # The target of a downgrade counts as one more member.
-        before, decided = members.version, version.decide(members.version, [*running, target or self.own])
+        before = members.version
+        decided = version.decide(members.version, [*running, target or self.own])
         if decided == before or not self._server.is_leader:
             return
         try:

@@ -16,7 +16,10 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.raft_internal_pb2 import InternalAuthenticateRequest
 
-AUTHENTICATE, USER_ADD, USER_CHANGE_PASSWORD = 1012, 1100, 1103  # fields of InternalRaftRequest
+# fields of InternalRaftRequest
+AUTHENTICATE = 1012
+USER_ADD = 1100
+USER_CHANGE_PASSWORD = 1103
 # Methods that go into the log as they are, and their fields there.
 _PLAIN = {
     "AuthEnable": 1000,
@@ -90,7 +93,8 @@ class Auth:
         await self._server.linearizable()
         for _ in range(_MAX_TRIES):
             auth = self._server.state.auth
-            hashed, revision = auth.password(request.name), auth.revision
+            hashed = auth.password(request.name)
+            revision = auth.revision
             if not await asyncio.to_thread(passwords.matches, request.password, hashed):
                 raise errors.error(errors.AUTH_FAILED)
             if self._server.callers.jwt is not None:

@@ -127,7 +127,8 @@ class Cluster:
     async def _promote(self, node: int) -> None:
         members = self._server.state.membership
         _checked(lambda: members.check_promote(node))
-        leader, learner = self._server.node.match(self._server.member_id), self._server.node.match(node)
+        leader = self._server.node.match(self._server.member_id)
+        learner = self._server.node.match(node)
         if leader is None or learner is None or learner < leader * LEARNER_READY:
             raise errors.error(errors.LEARNER_NOT_READY)
         if self._strict:

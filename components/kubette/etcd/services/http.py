@@ -131,7 +131,8 @@ class Health:
         return ""
 
     async def _checks(self, endpoint: str, names: list[str], verbose: bool) -> Response:
-        lines, failed = "", False
+        lines = ""
+        failed = False
         for name in names:
             reason = await self._check(name)
             failed |= bool(reason)
@@ -199,7 +200,8 @@ class Questions:
 
     async def _hash_kv(self, request: Request) -> Response:
         """As etcd's own members ask it: the revision in the body, errors as texts."""
-        store, server = self._server.state.store, self._server
+        store = self._server.state.store
+        server = self._server
         known = f"{server.cluster_id:x}"
         if request.headers.get("x-etcd-cluster-id", known) != known:
             return Response(412, f"mismatch cluster ID\n{request.headers['x-etcd-cluster-id']} got {known}\n".encode())

@@ -13,7 +13,11 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 
 log = logs.logger(__name__)
-PUT, DELETE_RANGE, TXN, COMPACTION = 4, 5, 6, 7  # fields of InternalRaftRequest
+# fields of InternalRaftRequest
+PUT = 4
+DELETE_RANGE = 5
+TXN = 6
+COMPACTION = 7
 _MAX_TXN_LEVELS = 40  # protobuf refuses messages nested 100 deep: what gets into the log must be readable inside its envelope
 
 

@@ -13,7 +13,9 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.lease_pb2 import LeaseInternalRequest, LeaseInternalResponse
 
-GRANT, REVOKE = 8, 9  # fields of InternalRaftRequest
+# fields of InternalRaftRequest
+GRANT = 8
+REVOKE = 9
 END_LOOK_S = 0.01
 Forward = Callable[[str, bytes], Awaitable[bytes]]  # path and body, to the leader
 

@@ -55,7 +55,8 @@ class Maintenance:
     def status(self, body: bytes) -> bytes:
         server = self._server
         server.callers.check_authenticated()
-        node, state = server.node, server.state
+        node = server.node
+        state = server.state
         answer = pb.StatusResponse(
             version=self._version,
             dbSize=state.size,
@@ -94,7 +95,8 @@ class Maintenance:
         self._server.callers.check_admin()
         at = pb.HashKVRequest.FromString(body).revision
         store = self._server.state.store
-        header, revisions = bytes_field(1, self._server.header_now()), int_field(3, store.compacted) + int_field(4, at or store.current)
+        header = bytes_field(1, self._server.header_now())
+        revisions = int_field(3, store.compacted) + int_field(4, at or store.current)
         try:
             with self._server.measures.timed("hash_revision"):
                 crc = await asyncio.to_thread(store.hashing(at))

@@ -39,7 +39,8 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
     def one(*labels: str) -> Callable[[], Mapping[tuple[str, ...], float]]:
         return lambda: {labels: 1.0}
 
-    state, node = server.state, server.node
+    state = server.state
+    node = server.node
     tables = (
         ("etcd_server_version", "server_version", "Which version is running. 1 for 'server_version' label with current version.", one(version)),
         (
@@ -131,7 +132,8 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
 
 
 def _register_store(registry: Registry, server: Server, watches: Callable[[], Mapping[str, int]]) -> None:
-    state, counts = server.state, server.applier.counts
+    state = server.state
+    counts = server.applier.counts
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
         ("etcd_mvcc_db_total_size_in_bytes", "Total size of the underlying database physically allocated in bytes.", lambda: state.size),
         (

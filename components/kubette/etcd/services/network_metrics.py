@@ -135,7 +135,8 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
             },
         )
     )
-    received, sent = "The total number of bytes received from grpc clients.", "The total number of bytes sent to grpc clients."
+    received = "The total number of bytes received from grpc clients."
+    sent = "The total number of bytes sent to grpc clients."
     registry.function("etcd_network_client_grpc_received_bytes_total", received, lambda: float(handler.received_bytes), "counter")
     registry.function("etcd_network_client_grpc_sent_bytes_total", sent, lambda: float(handler.sent_bytes), "counter")
 

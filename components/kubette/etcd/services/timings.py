@@ -38,7 +38,8 @@ class Timings:
         if not (after.isascii() and after.isdigit() and len(after) <= 20):
             return Response(400, b"after is not an index\n")
         if server.raft.observer is None:
-            server.raft.observer, self._revision = self, server.state.store.current
+            server.raft.observer = self
+            self._revision = server.state.store.current
         self._until = server.clock.monotonic() + NOTED_FOR_S
         entries = [entry for index, entry in self._entries.items() if index > int(after)]
         return Response(body=json.dumps({"entries": entries}).encode(), headers={"Content-Type": "application/json"})
@@ -46,7 +47,8 @@ class Timings:
     def reached(self, stage: str, entries: Sequence[Entry]) -> None:
         server = self._server
         if server.clock.monotonic() > self._until or server.state.auth.enabled:
-            server.raft.observer, self._entries = None, {}
+            server.raft.observer = None
+            self._entries = {}
             return
         now = server.clock.wall()
         for entry in entries:

@@ -30,7 +30,8 @@ from kubette.stdx.tasks import Scope
 
 PREFIX = "/v2/keys"
 _METHODS = ("HEAD", "GET", "PUT", "POST", "DELETE")
-_TRUE, _FALSE = ("1", "t", "T", "TRUE", "true", "True"), ("0", "f", "F", "FALSE", "false", "False")
+_TRUE = ("1", "t", "T", "TRUE", "true", "True")
+_FALSE = ("0", "f", "F", "FALSE", "false", "False")
 _SETTERS = ("set", "compareAndSwap", "create", "update")
 
 
@@ -150,7 +151,8 @@ def _form(request: Request) -> dict[str, str]:
 def _parse(request: Request, form: Mapping[str, str], now: float) -> V2Request:
     """Raises V2Error."""
     flags = {name: _flag(form, name) for name in ("recursive", "sorted", "wait", "dir", "quorum", "stream")}
-    prev_index, wait_index = (_number(form, name, INDEX_NAN) for name in ("prevIndex", "waitIndex"))
+    prev_index = _number(form, "prevIndex", INDEX_NAN)
+    wait_index = _number(form, "waitIndex", INDEX_NAN)
     if flags["wait"] and request.method != "GET":
         raise V2Error(INVALID_FIELD, '"wait" can only be used with GET requests')
     if form.get("prevValue") == "":

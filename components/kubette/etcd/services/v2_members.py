@@ -116,7 +116,8 @@ class V2Members:
         return answer(200, {"leader": f"{server.member_id:x}", "followers": followers}, newline=False)
 
     def _own_statistics(self) -> dict[str, Any]:
-        server, now = self._server, self._server.clock.monotonic()
+        server = self._server
+        now = self._server.clock.monotonic()
         document: dict[str, Any] = {
             "name": self._name,
             "id": f"{server.member_id:x}",

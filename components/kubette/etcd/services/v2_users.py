@@ -159,7 +159,8 @@ class V2Users:
 
     async def _caller(self, request: Request) -> User | None:
         """None for one who does not say who he is, and for one who cannot prove it."""
-        name, password = request.common_name if self._cert_auth else "", None
+        name = request.common_name if self._cert_auth else ""
+        password = None
         if _names_somebody(request):
             name, password = _basic(request.headers["authorization"])
         try:

@@ -20,7 +20,8 @@ from kubette.etcd_api.kv_pb2 import KeyValue
 
 QUEUE_BYTES = 4 << 20  # waiting for one client
 MAX_WATCHES = 100_000  # on one stream
-_CACHE, _CACHE_BYTES = 2048, 16 << 20
+_CACHE = 2048
+_CACHE_BYTES = 16 << 20
 _NO_WATCH_ID = -1
 
 
@@ -200,7 +201,8 @@ class _Stream:
         for event in events:
             if part and size + len(event) >= limit:
                 self._call.send(head + int_field(7, 1) + b"".join(part))
-                part, size = [], 0
+                part = []
+                size = 0
             part.append(event)
             size += len(event)
         self._call.send(head + b"".join(part))
@@ -230,7 +232,8 @@ class _Stream:
         self._call.fail(error)
 
     def close(self) -> None:
-        watches, self._watches = self._watches, {}
+        watches = self._watches
+        self._watches = {}
         for watch in watches.values():
             self._server.state.hub.remove(watch.watcher)
 

@@ -266,7 +266,8 @@ class GrpcHandler:
 
     def opened(self, stream: Stream, headers: list[Header], ended: bool) -> None:
         named = dict(headers)
-        path, client = named.get(b":path", b""), named.get(b"client-api-version", b"")
+        path = named.get(b":path", b"")
+        client = named.get(b"client-api-version", b"")
         if not named.get(b"content-type", b"").startswith(b"application/grpc"):
             stream.send_headers(_NOT_GRPC, end=True)
             return
@@ -279,7 +280,8 @@ class GrpcHandler:
             Call(stream, Method(), headers).fail(RpcError(Code.UNIMPLEMENTED, text))
             return
         call = Call(stream, method, headers)
-        call.path, call.handled = path, self.handled
+        call.path = path
+        call.handled = self.handled
         if self.observe is not None:
             call.observe, call.began = self.observe, asyncio.get_running_loop().time()
         self.started[path] = self.started.get(path, 0) + 1

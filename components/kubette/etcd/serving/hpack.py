@@ -124,14 +124,18 @@ class Decoder:
 
     def _decode(self, block: bytes) -> list[Header]:
         headers: list[Header] = []
-        at, end, total, refers_only = 0, len(block), 0, True
+        at = 0
+        end = len(block)
+        total = 0
+        refers_only = True
         while at < end:
             byte = block[at]
             if byte & 0x80:  # indexed
                 if byte == 0xFF:
                     index, at = _decode_int(block, at, 7)
                 else:
-                    index, at = byte & 0x7F, at + 1
+                    index = byte & 0x7F
+                    at = at + 1
                 header = self._lookup(index)
             elif byte & 0xE0 == 0x20:  # the table's new size
                 size, at = _decode_int(block, at, 5)

@@ -41,7 +41,8 @@ class ClientReader(asyncio.StreamReader):
         self._tell()
 
     def _tell(self) -> None:
-        tell, self.when_ended = self.when_ended, None
+        tell = self.when_ended
+        self.when_ended = None
         if tell is not None:
             tell()
 
@@ -118,7 +119,8 @@ async def serve(
                     request = await _read_head(reader)
                 if request is None:
                     return
-                request.common_name, request.max_body_bytes = client, max_body_bytes
+                request.common_name = client
+                request.max_body_bytes = max_body_bytes
                 if request.headers.get("expect", "").lower() == "100-continue":
                     writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")  # the body is sent no sooner
                 if not streams_body(request.path):
@@ -176,7 +178,8 @@ async def _read_head(reader: ClientReader) -> Request | None:
         name, separator, value = line.partition(":")
         if not separator or name != name.strip():
             raise BadRequest(400, "Bad Request")
-        name, value = name.lower(), value.strip()
+        name = name.lower()
+        value = value.strip()
         headers[name] = f"{headers[name]}, {value}" if name in headers else value  # two lengths are none
     if words[2] == "HTTP/1.0":
         headers["connection"] = "close"  # such a client may take the end of the connection for the end of the answer

@@ -16,18 +16,20 @@ from kubette.etcd.serving.hpack import Decoder, Header, HpackError
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
-END_STREAM, ACK, END_HEADERS, PADDED, HAS_PRIORITY = 0x1, 0x1, 0x4, 0x8, 0x20
-NO_ERROR, PROTOCOL_ERROR, FLOW_CONTROL_ERROR, STREAM_CLOSED, FRAME_SIZE_ERROR, REFUSED_STREAM, CANCEL, COMPRESSION_ERROR, CALM = (
-    0,
-    1,
-    3,
-    5,
-    6,
-    7,
-    8,
-    9,
-    11,
-)
+END_STREAM = 0x1
+ACK = 0x1
+END_HEADERS = 0x4
+PADDED = 0x8
+HAS_PRIORITY = 0x20
+NO_ERROR = 0
+PROTOCOL_ERROR = 1
+FLOW_CONTROL_ERROR = 3
+STREAM_CLOSED = 5
+FRAME_SIZE_ERROR = 6
+REFUSED_STREAM = 7
+CANCEL = 8
+COMPRESSION_ERROR = 9
+CALM = 11
 MAX_FRAME = 16384  # the protocol's default, for both directions unless the peer allows more
 DEFAULT_WINDOW = 65535
 CONNECTION_WINDOW = 16 << 20  # what we let a client send ahead on all streams
@@ -320,7 +322,8 @@ class Connection(asyncio.Protocol):
         self.closed = True
         if self._keepalive is not None:
             self._keepalive.cancel()
-        streams, self._streams = self._streams, {}
+        streams = self._streams
+        self._streams = {}
         self.blocked.clear()
         for stream in streams.values():
             self._abort(stream)
@@ -336,7 +339,8 @@ class Connection(asyncio.Protocol):
 
     def _feed(self, data: bytes) -> None:
         buffer = self._buffer + data if self._buffer else data
-        at, end = 0, len(buffer)
+        at = 0
+        end = len(buffer)
         if self._expect_preface:
             if end < len(PREFACE):
                 self._buffer = buffer
@@ -493,7 +497,8 @@ class Connection(asyncio.Protocol):
 
     def _judge_ping(self) -> None:
         """A client that pings all the time for nothing is sent away, as grpc-go does it."""
-        last, self._last_ping = self._last_ping, self._last_read
+        last = self._last_ping
+        self._last_ping = self._last_read
         if self.ping_strikes < 0:  # it got something since its last one
             self.ping_strikes = 0
             return
@@ -529,7 +534,8 @@ class Connection(asyncio.Protocol):
             if key == 4:
                 if value > 0x7FFFFFFF:
                     raise ConnectionFault(FLOW_CONTROL_ERROR, "initial window")
-                change, self._initial_window = value - self._initial_window, value
+                change = value - self._initial_window
+                self._initial_window = value
                 for stream in list(self._streams.values()):
                     stream.grow(change)
             elif key == 5:

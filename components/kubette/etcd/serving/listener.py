@@ -126,7 +126,9 @@ class _Greeter(asyncio.Protocol):
     """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can be neither seen nor ended."""
 
     def __init__(self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext) -> None:
-        self._handshakes, self._new_protocol, self._context = handshakes, new_protocol, context
+        self._handshakes = handshakes
+        self._new_protocol = new_protocol
+        self._context = context
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         try:
@@ -182,7 +184,8 @@ async def listen(
             return _waiting(server) if later else server
         except OSError as error:
             raise StartupError(f"listen unix {path}: bind: {(error.strerror or str(error)).lower()}") from error
-    host, port = parts.hostname or "", parts.port or 0
+    host = parts.hostname or ""
+    port = parts.port or 0
     handshakes = tls_port.Handshakes(scope)
     try:
         server = await loop.create_server(

@@ -28,7 +28,8 @@ from kubette.etcd_api.membership_pb2 import ClusterMemberAttrSetRequest, Downgra
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
-NOSPACE, CORRUPT = pb.NOSPACE, pb.CORRUPT
+NOSPACE = pb.NOSPACE
+CORRUPT = pb.CORRUPT
 _CHANGES = frozenset({"put", "delete_range", "txn", "compaction", "lease_grant", "lease_revoke"})  # of what is in the store, corrupt or not
 _RECORD_OVERHEAD = 64  # what a page and an index cost beside the record itself; a lease is no more than that
 MIN_DB_BYTES = 20480  # an empty bbolt file
@@ -192,7 +193,9 @@ class Applier:
             raise errors.error(errors.KEY_NOT_FOUND)
 
     def _put_in(self, transaction: Transaction, request: pb.PutRequest) -> bytes:
-        key, value, lease = request.key, request.value, request.lease
+        key = request.key
+        value = request.value
+        lease = request.lease
         if request.ignore_value or request.ignore_lease:
             record = self._state.store.live_record(key)
             before = KeyValue.FromString(record) if record is not None else KeyValue()
@@ -292,14 +295,18 @@ class Applier:
         for operation in request.success if succeeded else request.failure:
             kind = operation.WhichOneof("request")
             if kind == "request_put":
-                number, body = 2, self._put_in(transaction, operation.request_put)
+                number = 2
+                body = self._put_in(transaction, operation.request_put)
             elif kind == "request_range":
                 self.counts["range"] += 1
-                number, body = 1, encode_range(transaction.range, operation.request_range)
+                number = 1
+                body = encode_range(transaction.range, operation.request_range)
             elif kind == "request_delete_range":
-                number, body = 3, self._delete_in(transaction, operation.request_delete_range)
+                number = 3
+                body = self._delete_in(transaction, operation.request_delete_range)
             elif kind == "request_txn":
-                number, body = 4, self._txn_in(transaction, operation.request_txn, branches)
+                number = 4
+                body = self._txn_in(transaction, operation.request_txn, branches)
             else:
                 continue
             # Inner answers carry the revision alone, and inner transactions not even that, as upstream's do.
@@ -326,15 +333,20 @@ class Applier:
         ours: int | bytes
         theirs: int | bytes
         if target == pb.Compare.VALUE:
-            ours, theirs = pair.value, compare.value
+            ours = pair.value
+            theirs = compare.value
         elif target == pb.Compare.CREATE:
-            ours, theirs = pair.create_revision, compare.create_revision
+            ours = pair.create_revision
+            theirs = compare.create_revision
         elif target == pb.Compare.MOD:
-            ours, theirs = pair.mod_revision, compare.mod_revision
+            ours = pair.mod_revision
+            theirs = compare.mod_revision
         elif target == pb.Compare.VERSION:
-            ours, theirs = pair.version, compare.version
+            ours = pair.version
+            theirs = compare.version
         elif target == pb.Compare.LEASE:
-            ours, theirs = pair.lease, compare.lease
+            ours = pair.lease
+            theirs = compare.lease
         else:
             ours = theirs = 0  # an unknown target is always equal, with upstream's members too
         result = compare.result

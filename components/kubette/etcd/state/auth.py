@@ -18,7 +18,9 @@ ROOT = "root"  # the user, and the role
 TOKEN_TTL_S = 300.0  # of a simple token that is not used
 NEVER_OLD = (1 << 63) - 1  # an auth revision: of what members ask for themselves, which all releases then grant
 _MAX_TOKENS = 100_000
-READ, WRITE, READWRITE = pb.Permission.READ, pb.Permission.WRITE, pb.Permission.READWRITE
+READ = pb.Permission.READ
+WRITE = pb.Permission.WRITE
+READWRITE = pb.Permission.READWRITE
 FROM_KEY = b"\0"
 
 # Requests of the log that only root's role may make.
@@ -298,7 +300,8 @@ class AuthStore:
     def _role_grant_permission(self, request: rpc_pb2.AuthRoleGrantPermissionRequest) -> None:
         if not request.HasField("perm"):
             raise errors.error(errors.PERMISSION_NOT_GIVEN)
-        role, new = self._role(request.name), request.perm
+        role = self._role(request.name)
+        new = request.perm
         # Upstream looks at the first permission of this key alone: of two ranges that begin alike the second gets another entry, and what it was
         # granted before stays. All members must come to the same.
         known = next((each for each in role.keyPermission if each.key >= new.key), None)
@@ -343,7 +346,8 @@ class AuthStore:
 
 def _is_range(permission: pb.Permission) -> bool:
     """Whether there are keys that a permission is for. Members of 3.4 also keep others, which permit nothing."""
-    key, range_end = permission.key, permission.range_end
+    key = permission.key
+    range_end = permission.range_end
     return bool(key) and (not range_end or range_end == FROM_KEY or key < range_end)
 
 

@@ -181,7 +181,8 @@ class Membership:
             elif kind is ConfChangeType.ADD_NODE and node in self.members and _is_promotion(context):
                 self.members[node] = replace(self.members[node], is_learner=False)
             elif kind is ConfChangeType.UPDATE_NODE:
-                known, said = self.members[node], from_json(context)
+                known = self.members[node]
+                said = from_json(context)
                 # Members of etcd 3.4 also take over that it is no learner; those of 3.5 (from 3.5.31 on) and 3.6 (from 3.6.12 on) the URLs alone.
                 is_learner = said.is_learner if self.version.startswith("3.4.") else known.is_learner
                 self.members[node] = replace(known, peer_urls=said.peer_urls, is_learner=is_learner)

@@ -13,7 +13,9 @@ from kubette.raft.messages import ConfChange, ConfChangeType
 
 KEYS = "/1"  # where users' keys live
 METHODS = frozenset({"PUT", "POST", "DELETE", "QGET", "SYNC"})  # of requests in the log
-_MEMBERS, _REMOVED, _VERSION = "/0/members", "/0/removed_members", "/0/version"
+_MEMBERS = "/0/members"
+_REMOVED = "/0/removed_members"
+_VERSION = "/0/version"
 
 
 def apply(store: V2Store, request: Request) -> Event | None:
@@ -133,7 +135,8 @@ def membership(store: V2Store) -> Membership:
     found = {}
     for name, node in _children(store, _MEMBERS).items():
         values = {each: json.loads(child.value or "{}") for each, child in node.children.items()}
-        raft, own = values.get("raftAttributes", {}), values.get("attributes", {})
+        raft = values.get("raftAttributes", {})
+        own = values.get("attributes", {})
         member = int(name, 16)
         urls = tuple(raft.get("peerURLs") or ())
         found[member] = Member(member, urls, own.get("name", ""), tuple(own.get("clientURLs") or ()), bool(raft.get("isLearner")))

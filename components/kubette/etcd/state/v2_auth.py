@@ -7,7 +7,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-ROOT, GUEST = "root", "guest"  # the role that may do everything, and that of whoever does not say who he is
+# the role that may do everything, and that of whoever does not say who he is
+ROOT = "root"
+GUEST = "guest"
 Names = list[str] | None
 
 

@@ -21,9 +21,23 @@ WATCHER_QUEUE = 100  # events a watcher may lag
 _MIN_EXPIRATION = 946_684_800_000_000_000  # the year 2000; before it a time to live means none
 _ZERO_TIME = "0001-01-01T00:00:00Z"
 
-KEY_NOT_FOUND, TEST_FAILED, NOT_FILE, NOT_DIR, NODE_EXIST, ROOT_READ_ONLY, DIR_NOT_EMPTY, UNAUTHORIZED = 100, 101, 102, 104, 105, 107, 108, 110
-PREV_VALUE_REQUIRED, TTL_NAN, INDEX_NAN, INVALID_FIELD, INVALID_FORM, REFRESH_VALUE, REFRESH_TTL_REQUIRED = 201, 202, 203, 209, 210, 211, 212
-RAFT_INTERNAL, EVENT_INDEX_CLEARED = 300, 401
+KEY_NOT_FOUND = 100
+TEST_FAILED = 101
+NOT_FILE = 102
+NOT_DIR = 104
+NODE_EXIST = 105
+ROOT_READ_ONLY = 107
+DIR_NOT_EMPTY = 108
+UNAUTHORIZED = 110
+PREV_VALUE_REQUIRED = 201
+TTL_NAN = 202
+INDEX_NAN = 203
+INVALID_FIELD = 209
+INVALID_FORM = 210
+REFRESH_VALUE = 211
+REFRESH_TTL_REQUIRED = 212
+RAFT_INTERNAL = 300
+EVENT_INDEX_CLEARED = 401
 _MESSAGES = {
     KEY_NOT_FOUND: "Key not found",
     TEST_FAILED: "Compare failed",
@@ -236,7 +250,8 @@ class V2Store:
                 raise V2Error(NOT_FILE, node.path, self.current)
             event = Event("update", {}, self._show(node))
             self._write(node, (node.value or "") if refresh else value, expiration)
-            event.node, event.index = {**self._show(node), "modifiedIndex": self.current}, self.current
+            event.node = {**self._show(node), "modifiedIndex": self.current}
+            event.index = self.current
             self._publish(event, refresh)
             return event
 
@@ -245,7 +260,8 @@ class V2Store:
             node = self._compared(self._writable(path), prev_value, prev_index)
             event = Event("compareAndSwap", {}, self._show(node))
             self._write(node, (node.value or "") if refresh else value, expiration)
-            event.node, event.index = self._show(node), self.current
+            event.node = self._show(node)
+            event.index = self.current
             self._publish(event, refresh)
             return event
 
@@ -287,7 +303,8 @@ class V2Store:
         wrong_value = bool(prev_value) and prev_value != node.value
         wrong_index = bool(prev_index) and prev_index != node.modified
         if wrong_value or wrong_index:
-            value, index = f"[{prev_value} != {node.value}]", f"[{prev_index} != {node.modified}]"
+            value = f"[{prev_value} != {node.value}]"
+            index = f"[{prev_index} != {node.modified}]"
             cause = f"{value} {index}" if wrong_value and wrong_index else value if wrong_value else index
             raise V2Error(TEST_FAILED, cause, self.current)
         return node

@@ -18,7 +18,10 @@ import google_crc32c
 PAGE_BYTES = 4096
 MAGIC = 0xED0CDAED
 VERSION = 2
-BRANCH, LEAF, META, FREELIST = 0x01, 0x02, 0x04, 0x10
+BRANCH = 0x01
+LEAF = 0x02
+META = 0x04
+FREELIST = 0x10
 BUCKET_LEAF = 0x01
 _PAGE = struct.Struct("<QHHI")  # id, flags, count, overflow
 _LEAF = struct.Struct("<IIII")  # flags, position (from this element), key size, value size
@@ -115,7 +118,8 @@ class _Writer:
             weight = _LEAF.size + len(item[1]) + len(item[2])
             if pending and size + weight > PAGE_BYTES:
                 level.append((pending[0][1], self.leaf(pending)))
-                pending, size = [], _PAGE.size
+                pending = []
+                size = _PAGE.size
             pending.append(item)
             size += weight
         if pending or not level:
@@ -133,7 +137,8 @@ class _Writer:
             # A branch has at least two children, however long the keys are.
             if len(pending) >= 2 and size + weight > PAGE_BYTES:
                 parents.append((pending[0][0], self.branch(pending)))
-                pending, size = [], _PAGE.size
+                pending = []
+                size = _PAGE.size
             pending.append(child)
             size += weight
         parents.append((pending[0][0], self.branch(pending)))

@@ -68,7 +68,8 @@ def _check_hash(content: bytes) -> None:
     """Raises SnapshotFileError unless the file carries the hash of its database."""
     if len(content) % SECTOR_BYTES != HASH_BYTES:
         raise SnapshotFileError("snapshot missing hash but --skip-hash-check=false")
-    said, found = content[-HASH_BYTES:], hashlib.sha256(memoryview(content)[:-HASH_BYTES]).digest()
+    said = content[-HASH_BYTES:]
+    found = hashlib.sha256(memoryview(content)[:-HASH_BYTES]).digest()
     if said != found:
         raise SnapshotFileError(f"expected sha256 {_go_bytes(said)}, got {_go_bytes(found)}")
 
@@ -96,7 +97,9 @@ def _checked() -> Iterator[None]:
 def status(path: Path, *, only_live: bool = False) -> Status:
     """Hash, revision and size, as upstream defines them: the keys are all records, from 3.6 on `only_live` ones. Raises SnapshotFileError."""
     database = _database(_read(path))
-    crc, last, count = 0, 0, 0
+    crc = 0
+    last = 0
+    count = 0
     live: set[bytes] = set()
     with _checked():
         for bucket in sorted(database.buckets()):

@@ -190,7 +190,9 @@ def load_database(path: Path, state: State, disk: Disk = SYSTEM_DISK) -> ConfSta
 def load_v2(state: State, snapshot: Snapshot) -> None:
     """Fill the v2 store with what a snapshot says, after everything else is loaded. Raises SnapshotError."""
     if not snapshot.data:
-        known, voters, learners = state.membership, snapshot.conf_state.voters, snapshot.conf_state.learners
+        known = state.membership
+        voters = snapshot.conf_state.voters
+        learners = snapshot.conf_state.learners
         # The database may be ahead: it knows what they are called, the snapshot knows who they were.
         members = [replace(known.members.get(node, Member(node, ())), is_learner=node in learners) for node in sorted((*voters, *learners))]
         state.v2 = V2Store()
@@ -234,7 +236,8 @@ def _fill(database: bbolt.Database, state: State) -> ConfState | None:
     if b"confState" not in meta:
         return None
     document = json.loads(meta[b"confState"])
-    voters, learners, outgoing, following = (
-        tuple(sorted(document.get(name) or ())) for name in ("voters", "learners", "voters_outgoing", "learners_next")
-    )
+    voters = tuple(sorted(document.get("voters") or ()))
+    learners = tuple(sorted(document.get("learners") or ()))
+    outgoing = tuple(sorted(document.get("voters_outgoing") or ()))
+    following = tuple(sorted(document.get("learners_next") or ()))
     return ConfState(voters, learners, outgoing, following, bool(document.get("auto_leave", False)))

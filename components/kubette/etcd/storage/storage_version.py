@@ -7,8 +7,10 @@ Counterpart of upstream's `schema` package. A version is (major, minor).
 from collections.abc import Mapping
 
 Version = tuple[int, int]
-KEY, _TERM = b"storageVersion", b"term"
-OLDEST, FIRST_MARKED = (3, 5), (3, 6)
+KEY = b"storageVersion"
+_TERM = b"term"
+OLDEST = (3, 5)
+FIRST_MARKED = (3, 6)
 
 
 class StorageVersionError(Exception):

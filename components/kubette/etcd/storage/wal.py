@@ -36,7 +36,11 @@ from kubette.raft.messages import Entry, HardState
 log = logs.logger(__name__)
 SEGMENT_BYTES = 64 * 1024 * 1024
 SEGMENT_NAMES = "-".join(["[0-9a-f]" * 16] * 2) + ".wal"  # a pattern; other files are left alone
-METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
+METADATA = 1
+ENTRY = 2
+STATE = 3
+CRC = 4
+SNAPSHOT = 5
 MAX_RECORD_BYTES = 128 << 20  # far beyond any entry the server accepts
 SECTOR_BYTES = 512
 _WORD = struct.Struct("<Q")
@@ -140,7 +144,8 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
         if last and _says_length(content, offset + 8, size, length) and _torn(content, offset, end, size):
             raise TornTailError(path, offset)
         raise WalError(f"wal: {broken} in {path}, offset {offset}")
-    position.start, position.offset = offset, end
+    position.start = offset
+    position.offset = end
     return record
 
 
@@ -342,13 +347,17 @@ class Wal:
 
     def recover(self, after_index: int) -> Contents:
         """Read what follows the snapshot at `after_index`, and go on behind it. A torn tail is cut off: it was never acknowledged. Raises WalError."""
-        disk, fd, position = self._disk, self._fd, _Position()
+        disk = self._disk
+        fd = self._fd
+        position = _Position()
         contents = read(self._directory, after_index, position, disk)
         if contents.is_torn:
             copy = self._path.with_name(self._path.name + ".broken")
             disk.copy(self._path, copy)
             log.warning("Repaired the log's torn tail", file=str(self._path), offset=position.offset, copy=str(copy))
-        self._offset, self._crc, self._metadata = position.offset, position.crc, contents.metadata
+        self._offset = position.offset
+        self._crc = position.crc
+        self._metadata = contents.metadata
         # Whatever a torn write left behind the end must not be read as records later.
         disk.truncate(fd, position.offset)
         _preallocate(disk, fd)
@@ -443,7 +452,8 @@ class Wal:
         disk.remove(temporary)
         fd = _open_segment(disk, temporary)
         old = self._fd
-        self._fd, self._offset = fd, 0
+        self._fd = fd
+        self._offset = 0
         self._begin_segment()
         self._add(STATE, raft_codec.hard_state_bytes(self._state))
         self.flush()

@@ -14,7 +14,8 @@ def _backup(run: Run) -> None:
     from kubette.etcd import backup, offline
 
     flags = run.flags
-    data_dir, backup_dir = Path(flags["data-dir"]), Path(flags["backup-dir"])
+    data_dir = Path(flags["data-dir"])
+    backup_dir = Path(flags["backup-dir"])
     wal_dir = Path(flags["wal-dir"] or data_dir / "member" / "wal")
     backup_wal_dir = Path(flags["backup-wal-dir"] or backup_dir / "member" / "wal")
     try:

@@ -20,7 +20,10 @@ from kubette.etcdctl import golang
 from kubette.etcdctl.connection import without_brackets
 from kubette.etcdctl.v2.command_line import Parsed
 
-BAD_ARGS, BAD_CONNECTION, SERVER_ERROR, NOT_HEALTHY = 1, 2, 4, 5
+BAD_ARGS = 1
+BAD_CONNECTION = 2
+SERVER_ERROR = 4
+NOT_HEALTHY = 5
 DEFAULT_ENDPOINTS = "http://127.0.0.1:2379,http://127.0.0.1:4001"
 _ANSWER_BYTES_MAX = 64 << 20
 _INVALID_JSON = "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint."
@@ -97,7 +100,8 @@ class Client:
     def __init__(self, options: Parsed, sync: bool = True) -> None:
         self.endpoints = endpoints_of(options)
         random.shuffle(self.endpoints)
-        self._timeout_s, self._total_timeout_s = options["timeout"], options["total-timeout"]
+        self._timeout_s = options["timeout"]
+        self._total_timeout_s = options["total-timeout"]
         self._debug = options["debug"]
         self._context = _tls(options)
         self._headers = _authorization(options)
@@ -188,7 +192,8 @@ class Client:
         if not isinstance(document, dict):
             raise ApiError(_INVALID_JSON)
         if answer.status not in (200, 201):
-            cause, index = document.get("cause", ""), document.get("index", 0)
+            cause = document.get("cause", "")
+            index = document.get("index", 0)
             raise ApiError(f"{document.get('errorCode', 0)}: {document.get('message', '')} ({cause}) [{index}]")
         return {**document, "index": int(answer.headers.get("X-Etcd-Index", "0"))}
 

@@ -39,7 +39,8 @@ class Flag:
 
     def explained(self) -> tuple[str, str]:
         """As help shows it, in two columns."""
-        usage, placeholder = self.usage, "" if self.kind == "bool" else "value"
+        usage = self.usage
+        placeholder = "" if self.kind == "bool" else "value"
         if "`" in usage and self.kind != "bool":
             before, placeholder, after = usage.split("`", 2)
             usage = f"{before}{placeholder}{after}"

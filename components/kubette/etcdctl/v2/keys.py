@@ -16,7 +16,8 @@ from kubette.etcdctl.v2.run import Run
 
 def show(run: Run, response: dict[str, Any]) -> None:
     """Print a response in the format asked for."""
-    node, previous = response["node"], response.get("prevNode")
+    node = response["node"]
+    previous = response.get("prevNode")
     if run.output == "simple":
         print(node.get("value", "") if response["action"] != "delete" else f"PrevNode.Value: {(previous or {}).get('value', '')}", flush=True)
     elif run.output == "extended":
@@ -61,7 +62,8 @@ def _ttl(run: Run) -> dict[str, str]:
 
 
 def _set(run: Run) -> None:
-    key, query = run.key(), {}
+    key = run.key()
+    query = {}
     value = run.value()
     if run.flags["swap-with-value"]:
         query["prevValue"] = run.flags["swap-with-value"]
@@ -71,7 +73,8 @@ def _set(run: Run) -> None:
 
 
 def _mk(run: Run) -> None:
-    key, form = run.key(), {"value": run.value(), **_ttl(run)}
+    key = run.key()
+    form = {"value": run.value(), **_ttl(run)}
     show(run, _asked(run, "POST", key, form) if run.flags["in-order"] else _asked(run, "PUT", key, form, {"prevExist": "false"}, once=True))
 
 

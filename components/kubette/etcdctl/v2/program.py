@@ -10,7 +10,8 @@ from kubette.etcdctl.v2.command_line import HELP, VERSION, Command, Flag, Parsed
 from kubette.etcdctl.v2.run import Run
 
 _NO_TOPIC = 3
-_NAME, _USAGE = "etcdctl", "A simple command line client for etcd."
+_NAME = "etcdctl"
+_USAGE = "A simple command line client for etcd."
 COMMANDS = (backup.BACKUP, cluster.HEALTH, *keys.COMMANDS, cluster.MEMBER, users.USER, users.ROLE, users.AUTH)
 _HELP_COMMAND = Command("help, h", "Shows a list of commands or help for one command", "[command]")
 _DEFAULTS = '(default: "http://127.0.0.1:2379,http://127.0.0.1:4001")'

@@ -7,7 +7,8 @@ from kubette.etcdctl.v2.client import ApiError, FailureError, ask_password, cano
 from kubette.etcdctl.v2.command_line import Command, Flag
 from kubette.etcdctl.v2.run import Run
 
-_USER, _ROLE = "Please provide a username", "Please provide a role name"
+_USER = "Please provide a username"
+_ROLE = "Please provide a role name"
 
 
 def _asked(run: Run, method: str, path: str, document: dict[str, Any] | None = None) -> Any:

@@ -60,7 +60,8 @@ def read(path: str) -> dict[str, Any]:
         raise _unreadable(f"{error}: from file {path}") from error
     documents: dict[str, Any] = {}
     for plugin in given.get("plugins") or ():
-        name, beside = plugin.get("name", ""), plugin.get("path")
+        name = plugin.get("name", "")
+        beside = plugin.get("path")
         if plugin.get("configuration") is not None:
             documents.setdefault(name, plugin["configuration"])
         elif beside:

@@ -22,7 +22,8 @@ _VERSIONS = frozenset({"eventratelimit.admission.k8s.io/v1alpha1"})
 
 def _source_and_object(attrs: AdmissionAttributes) -> str:
     event = attrs.object or {}
-    source, about = event.get("source") or {}, event.get("involvedObject") or {}
+    source = event.get("source") or {}
+    about = event.get("involvedObject") or {}
     parts = [source.get("component"), source.get("host")] + [about.get(field) for field in ("kind", "namespace", "name", "uid", "apiVersion")]
     return "".join(part or "" for part in parts)
 
@@ -39,7 +40,9 @@ class Buckets:
     """Pure: a token bucket for each key, for the most recently used ones."""
 
     def __init__(self, qps: int, burst: int, entries: int) -> None:
-        self._qps, self._burst, self._entries = qps, burst, entries
+        self._qps = qps
+        self._burst = burst
+        self._entries = entries
         self._recent: OrderedDict[str, TokenBucket] = OrderedDict()
 
     def accepts(self, key: str, now: float) -> bool:

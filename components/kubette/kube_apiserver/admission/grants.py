@@ -23,7 +23,8 @@ class EscalationCheck(Plugin):
     name = "RBACEscalationCheck"
 
     def __init__(self, rbac: Rbac, authorizer: Authorizer) -> None:
-        self._rbac, self._authorizer = rbac, authorizer
+        self._rbac = rbac
+        self._authorizer = authorizer
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.group == _RBAC and attrs.operation in (Operation.create, Operation.update) and PRIVILEGED_GROUP not in attrs.user.groups
@@ -33,7 +34,8 @@ class EscalationCheck(Plugin):
         return (await self._authorizer.authorize(question)).allowed
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        obj, old = attrs.object, attrs.old_object
+        obj = attrs.object
+        old = attrs.old_object
         assert obj is not None
         if attrs.resource in ("roles", "clusterroles"):
             if old is not None and old.get("rules") == obj.get("rules") and old.get("aggregationRule") == obj.get("aggregationRule"):
@@ -66,14 +68,16 @@ class OwnerReferencesPermissionEnforcement(Plugin):
     name = "OwnerReferencesPermissionEnforcement"
 
     def __init__(self, authorizer: Authorizer, kinds: Callable[[], Iterable[Kind]]) -> None:
-        self._authorizer, self._kinds = authorizer, kinds
+        self._authorizer = authorizer
+        self._kinds = kinds
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         is_status = (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "status")
         return attrs.operation in (Operation.create, Operation.update) and not is_status
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        new, old = (((one or {}).get("metadata") or {}).get("ownerReferences") or [] for one in (attrs.object, attrs.old_object))
+        new = ((attrs.object or {}).get("metadata") or {}).get("ownerReferences") or []
+        old = ((attrs.old_object or {}).get("metadata") or {}).get("ownerReferences") or []
         if new == old:
             return
         if attrs.operation is Operation.update:  # who makes a thing could as well not have made it
@@ -109,7 +113,8 @@ async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, si
 class _OfSigner(Plugin):
     """Who writes a subresource of a signing request needs a verb on its signer."""
 
-    subresource, verb = "", ""
+    subresource = ""
+    verb = ""
 
     def __init__(self, authorizer: Authorizer) -> None:
         self._authorizer = authorizer
@@ -126,15 +131,18 @@ class _OfSigner(Plugin):
 
 class CertificateApproval(_OfSigner):
     name = "CertificateApproval"
-    subresource, verb = "approval", "approve"
+    subresource = "approval"
+    verb = "approve"
 
 
 class CertificateSigning(_OfSigner):
     name = "CertificateSigning"
-    subresource, verb = "status", "sign"
+    subresource = "status"
+    verb = "sign"
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        new, old = ((one or {}).get("status") or {} for one in (attrs.object, attrs.old_object))
+        new = (attrs.object or {}).get("status") or {}
+        old = (attrs.old_object or {}).get("status") or {}
         if new.get("certificate") != old.get("certificate"):
             await super().validate(attrs)
 

@@ -45,7 +45,8 @@ def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
                 resources = container.get("resources") or {}
                 found += _faults(item, pod_resources.amounts(resources.get("requests")), pod_resources.amounts(resources.get("limits")))
         elif item["type"] == "Pod":
-            requests, limits = (pod_resources.total(spec, field, with_overhead=False) for field in ("requests", "limits"))
+            requests = pod_resources.total(spec, "requests", with_overhead=False)
+            limits = pod_resources.total(spec, "limits", with_overhead=False)
             found += _faults(item, requests, limits)
     return list(dict.fromkeys(found))
 

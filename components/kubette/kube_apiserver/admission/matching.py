@@ -61,7 +61,8 @@ def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
 
 def admission_request(attrs: AdmissionAttributes, version: Version) -> Object:
     """The AdmissionRequest, but for `uid`, `object` and `oldObject`."""
-    request, user = attrs.request, attrs.user
+    request = attrs.request
+    user = attrs.user
     who = {"username": user.name, "uid": user.uid, "groups": list(user.groups), "extra": {key: list(values) for key, values in user.extra.items()}}
     told = {
         "kind": version.kind._asdict(),

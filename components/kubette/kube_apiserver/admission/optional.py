@@ -50,7 +50,8 @@ class DenyServiceExternalIPs(Plugin):
         return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "services", "")
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        new, old = (set(((one or {}).get("spec") or {}).get("externalIPs") or ()) for one in (attrs.object, attrs.old_object))
+        new = set(((attrs.object or {}).get("spec") or {}).get("externalIPs") or ())
+        old = set(((attrs.old_object or {}).get("spec") or {}).get("externalIPs") or ())
         if new - old:
             raise forbidden(attrs, "Use of external IPs is denied by admission control")
 
@@ -100,7 +101,8 @@ class NamespaceAutoProvision(Plugin):
     name = "NamespaceAutoProvision"
 
     def __init__(self, lister: Lister, ensure: Ensure) -> None:
-        self._lister, self._ensure = lister, ensure
+        self._lister = lister
+        self._ensure = ensure
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         is_content = bool(attrs.namespace) and (attrs.group, attrs.resource) != ("", "namespaces")

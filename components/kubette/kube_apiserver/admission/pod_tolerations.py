@@ -8,7 +8,8 @@ from kubette.kube_apiserver.lister import Lister
 
 Object = dict[str, Any]
 
-DEFAULTS, ALLOWED = "scheduler.alpha.kubernetes.io/defaultTolerations", "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
+DEFAULTS = "scheduler.alpha.kubernetes.io/defaultTolerations"
+ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
 
 
 def covers(allowed: Object, toleration: Object) -> bool:
@@ -18,7 +19,8 @@ def covers(allowed: Object, toleration: Object) -> bool:
         return False
     if allowed.get("effect") and allowed["effect"] != toleration.get("effect"):
         return False
-    limit_s, wanted_s = allowed.get("tolerationSeconds"), toleration.get("tolerationSeconds")
+    limit_s = allowed.get("tolerationSeconds")
+    wanted_s = toleration.get("tolerationSeconds")
     if allowed.get("effect") == "NoExecute" and limit_s is not None and (wanted_s is None or wanted_s > limit_s):
         return False
     return exists or (toleration.get("operator", "Equal") == "Equal" and allowed.get("value", "") == toleration.get("value", ""))
@@ -58,8 +60,10 @@ class PodTolerationRestriction(Plugin):
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
-        allowed, scope = await self._of_namespace(attrs, ALLOWED), "namespace"
+        allowed = await self._of_namespace(attrs, ALLOWED)
+        scope = "namespace"
         if allowed is None:
-            allowed, scope = self._config.get("whitelist") or [], "cluster"
+            allowed = self._config.get("whitelist") or []
+            scope = "cluster"
         if allowed and not all(any(covers(one, toleration) for one in allowed) for toleration in attrs.object["spec"].get("tolerations") or ()):
             raise forbidden(attrs, f"pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist")

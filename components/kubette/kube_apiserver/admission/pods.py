@@ -12,7 +12,8 @@ from kubette.kube_apiserver.lister import Lister
 _TOKEN_VOLUME = "kube-api-access-"
 _TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _TOKEN_LIFETIME_S = 3607  # upstream's value: recognisable, and an hour with a margin
-_ACCOUNT_ATTEMPTS, _ACCOUNT_INTERVAL_S = 10, 0.15
+_ACCOUNT_ATTEMPTS = 10
+_ACCOUNT_INTERVAL_S = 0.15
 _ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
@@ -35,7 +36,8 @@ class ServiceAccount(OnPodCreate):
     name = "ServiceAccount"
 
     def __init__(self, lister: Lister, rng: random.Random) -> None:
-        self._lister, self._rng = lister, rng
+        self._lister = lister
+        self._rng = rng
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         pod = attrs.object

@@ -52,7 +52,9 @@ class ResourceQuota(Plugin):
 
     def __init__(self, lister: Lister, writer: Writer, document: Any = None) -> None:
         """Raises StartupError when the configuration cannot be used."""
-        self._lister, self._writer, self._limited = lister, writer, _limited_resources(document)
+        self._lister = lister
+        self._writer = writer
+        self._limited = _limited_resources(document)
         self._queues: WeakValueDictionary[str, Queue] = WeakValueDictionary()
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
@@ -142,12 +144,14 @@ class ResourceQuota(Plugin):
             status = latest.get("status") or {}
             used = amounts(status.get("used"))
             for charge in charges:
-                charge.refusal, charge.refused_by = None, ""
+                charge.refusal = None
+                charge.refused_by = ""
                 more = {key: amount for key, amount in charge.amounts[name].items() if key in used}  # its controller will count the rest
                 try:
                     _check(charge.attrs, latest, more, used)
                 except ApiError as refusal:
-                    charge.refusal, charge.refused_by = refusal, name
+                    charge.refusal = refusal
+                    charge.refused_by = name
                     continue
                 add(used, more)
                 charge.paid[name] = more

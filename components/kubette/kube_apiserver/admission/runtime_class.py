@@ -16,7 +16,8 @@ class RuntimeClass(OnPodCreate):
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
-        spec, found = attrs.object["spec"], None
+        spec = attrs.object["spec"]
+        found = None
         name = spec.get("runtimeClassName")
         if name:
             found = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
@@ -34,7 +35,8 @@ class RuntimeClass(OnPodCreate):
     @staticmethod
     def _schedule(attrs: AdmissionAttributes, spec: dict[str, Any], scheduling: dict[str, Any]) -> None:
         """The class's selector and tolerations beside the pod's own."""
-        wanted, selector = scheduling.get("nodeSelector") or {}, spec.get("nodeSelector") or {}
+        wanted = scheduling.get("nodeSelector") or {}
+        selector = spec.get("nodeSelector") or {}
         for key, value in sorted(wanted.items()):
             if selector.get(key, value) != value:
                 conflict = f"runtimeClass.scheduling.nodeSelector[{key}] = {value}; pod.spec.nodeSelector[{key}] = {selector[key]}"

@@ -28,7 +28,10 @@ class Addresses:
     def __init__(
         self, etcd: Client, prefix: str, ranges: ServiceRanges, now: Callable[[], str], new_uid: Callable[[], str], rng: random.Random
     ) -> None:
-        self._etcd, self._now, self._new_uid, self._rng = etcd, now, new_uid, rng
+        self._etcd = etcd
+        self._now = now
+        self._new_uid = new_uid
+        self._rng = rng
         self._prefix = f"{prefix}/ipaddresses/".encode()
         self.ranges = ranges
 

@@ -76,7 +76,8 @@ def _of_used_address(address: str, using: Sequence[Object], claim: Object | None
 
 
 def _of_unused_address(claim: Object, has_parent: bool, wall: float) -> Finding:
-    address, age_s = meta.name(claim), 0.0
+    address = meta.name(claim)
+    age_s = 0.0
     with contextlib.suppress(ValueError):
         age_s = max(0.0, wall - timestamps.parse_time(meta.creation_timestamp(claim)))
     reason, state = ("IPAddressWrongReference", "has a wrong reference;") if has_parent else ("IPAddressNotAllocated", "appears to have leaked:")

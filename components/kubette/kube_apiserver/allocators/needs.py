@@ -7,7 +7,8 @@ from typing import Any
 Object = dict[str, Any]
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NONE = "None"
-MANAGED_BY, MANAGER = "ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io"
+MANAGED_BY = "ipaddress.kubernetes.io/managed-by"
+MANAGER = "ipallocator.k8s.io"
 
 
 def range_text(ports: range) -> str:
@@ -41,7 +42,8 @@ def wants_address(service: Object) -> bool:
 
 def keep_allocated(service: Object, old: Object) -> None:
     """An update that leaves an allocated field out keeps its value, as `kubectl replace` of an old manifest expects."""
-    spec, old_spec = service["spec"], old["spec"]
+    spec = service["spec"]
+    old_spec = old["spec"]
     if "ExternalName" not in (spec.get("type"), old_spec.get("type")):
         if not spec.get("clusterIP") and old_spec.get("clusterIP"):
             spec["clusterIP"] = old_spec["clusterIP"]

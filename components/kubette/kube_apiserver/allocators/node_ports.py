@@ -29,7 +29,8 @@ def _encoded(used: set[int], ports: range) -> Object:
 
 class NodePorts:
     def __init__(self, etcd: Client, prefix: str, ports: range, rng: random.Random) -> None:
-        self._etcd, self._rng = etcd, rng
+        self._etcd = etcd
+        self._rng = rng
         self._key = f"{prefix}/ranges/servicenodeports".encode()
         self.range = ports
 

@@ -25,7 +25,8 @@ class Reservation:
     """Of one write, which begins anew when another has changed the Service meanwhile."""
 
     def __init__(self, addresses: Addresses, ports: NodePorts) -> None:
-        self._addresses, self._ports = addresses, ports
+        self._addresses = addresses
+        self._ports = ports
         self._taken = Holdings()
         self._given_up = Holdings()
 
@@ -50,7 +51,8 @@ class Reservation:
     async def _fill_in_ports(self, obj: Object, held: list[int]) -> None:
         asked = [port for port in needs.node_ports(obj) if port not in held]
         needs.share_node_ports(obj)
-        wanting, wants_health_check = needs.missing_node_ports(obj), needs.wants_health_check(obj)
+        wanting = needs.missing_node_ports(obj)
+        wants_health_check = needs.wants_health_check(obj)
         if asked or wanting or wants_health_check:
             chosen = await self._ports.take(obj, asked, len(wanting) + wants_health_check)
             self._taken.ports.update(asked, chosen)
@@ -65,7 +67,8 @@ class Reservation:
         self._given_up = (held | self._taken) - needs.holdings(by)
 
     async def undo(self) -> None:
-        taken, self._taken = self._taken, Holdings()
+        taken = self._taken
+        self._taken = Holdings()
         await self._release(taken)
 
     async def commit(self) -> None:
@@ -84,7 +87,8 @@ class Reservation:
 
 class ServiceAllocators:
     def __init__(self, addresses: Addresses, ports: NodePorts) -> None:
-        self.addresses, self.ports = addresses, ports
+        self.addresses = addresses
+        self.ports = ports
         self._writes = Scope(report=lambda _: None)  # a failure is for the client that asked, if that still waits
 
     async def write(self, work: Callable[[Reservation], Awaitable[T]], dry_run: bool) -> T:

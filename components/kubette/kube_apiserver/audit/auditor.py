@@ -29,7 +29,8 @@ log = logs.logger(__name__)
 
 PLUGIN = "log"
 LATENCY = "apiserver.latency.k8s.io/"
-DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"
+DECISION = "authorization.k8s.io/decision"
+REASON = "authorization.k8s.io/reason"
 
 
 def read_policy(path: str) -> Policy:
@@ -70,7 +71,8 @@ class NoAuditor:
 
 class Auditor:
     def __init__(self, policy: Policy, output: log_backend.Output, mode: str, form: str, clock: Clock, registry: Registry) -> None:
-        self._policy, self._clock = policy, clock
+        self._policy = policy
+        self._clock = clock
         self._encode = event.json_line if form == "json" else event.legacy_line
         self._is_strict = mode == BLOCKING_STRICT
         self._backend = Backend(output, mode, self._lost)
@@ -127,7 +129,9 @@ class RecordedTrail(Trail):
     """What is known so far of one request."""
 
     def __init__(self, auditor: Auditor, record: event.Object, outcome: audit_policy.Outcome, is_long_running: bool) -> None:
-        self._auditor, self._record, self._outcome = auditor, record, outcome
+        self._auditor = auditor
+        self._record = record
+        self._outcome = outcome
         self.is_long_running = is_long_running
         self.records_bodies = outcome.level >= Level.REQUEST
         self._is_started = self._is_over = False

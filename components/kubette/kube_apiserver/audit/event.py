@@ -154,7 +154,8 @@ def json_line(event: Mapping[str, Any]) -> bytes:
 
 def legacy_line(event: Mapping[str, Any]) -> bytes:
     """The line of --audit-log-format=legacy."""
-    user, impersonated = event["user"], event.get("impersonatedUser")
+    user = event["user"]
+    impersonated = event.get("impersonatedUser")
     groups = user.get("groups") if user.get("username") else None
     as_groups = (impersonated or {}).get("groups")
     status = event.get("responseStatus")

@@ -46,8 +46,11 @@ class RotatedFile:
     def __init__(self, path: str, size_mb: int, backups: int, age_days: int, clock: Clock) -> None:
         self._path = Path(path)
         self._limit = (size_mb or DEFAULT_SIZE_MB) * MEGABYTE
-        self._backups, self._age_s, self._clock = backups, age_days * 86400, clock
-        self._fd, self._size = -1, 0
+        self._backups = backups
+        self._age_s = age_days * 86400
+        self._clock = clock
+        self._fd = -1
+        self._size = 0
 
     def write(self, lines: bytes) -> None:
         if self._fd >= 0 and self._size + len(lines) > self._limit:
@@ -74,7 +77,8 @@ class RotatedFile:
 
     def _old(self) -> list[tuple[str, Path]]:
         """Rotated files with their times, the newest first."""
-        prefix, suffix = f"{self._path.stem}-", self._path.suffix
+        prefix = f"{self._path.stem}-"
+        suffix = self._path.suffix
         found = []
         for path in self._path.parent.iterdir():
             stamp = path.name.removeprefix(prefix).removesuffix(suffix)
@@ -94,7 +98,9 @@ class Backend:
     """`put` answers whether the line is written, or will be. `failed` hears of lines that are lost, and why."""
 
     def __init__(self, output: Output, mode: str, failed: Callable[[int, str], None]) -> None:
-        self._output, self._mode, self._failed = output, mode, failed
+        self._output = output
+        self._mode = mode
+        self._failed = failed
         self._waiting: deque[bytes] = deque()
 
     def put(self, line: bytes) -> bool:
@@ -111,7 +117,8 @@ class Backend:
     def flush(self) -> None:
         """Write what waits."""
         if self._waiting:
-            count, lines = len(self._waiting), b"".join(self._waiting)
+            count = len(self._waiting)
+            lines = b"".join(self._waiting)
             self._waiting.clear()
             self._write(lines, count)
 

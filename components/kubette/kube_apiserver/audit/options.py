@@ -5,7 +5,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from kubette.kube_apiserver.options import Options
 
-BATCH, BLOCKING, BLOCKING_STRICT = "batch", "blocking", "blocking-strict"
+BATCH = "batch"
+BLOCKING = "blocking"
+BLOCKING_STRICT = "blocking-strict"
 MODES = (BATCH, BLOCKING, BLOCKING_STRICT)
 FORMATS = ("legacy", "json")
 

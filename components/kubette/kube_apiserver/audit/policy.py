@@ -14,7 +14,10 @@ from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 
 GROUP = "audit.k8s.io"
 API_VERSION = f"{GROUP}/v1"
-REQUEST_RECEIVED, RESPONSE_STARTED, RESPONSE_COMPLETE, PANIC = "RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"
+REQUEST_RECEIVED = "RequestReceived"
+RESPONSE_STARTED = "ResponseStarted"
+RESPONSE_COMPLETE = "ResponseComplete"
+PANIC = "Panic"
 STAGES = (REQUEST_RECEIVED, RESPONSE_STARTED, RESPONSE_COMPLETE, PANIC)
 
 
@@ -122,7 +125,8 @@ def load(document: Any) -> tuple[Policy, list[str]]:
     """The policy that a file's document is, and the fields in it that nobody knows. Raises PolicyError."""
     if not isinstance(document, dict):
         raise PolicyError("loaded illegal policy with 0 rules")
-    api_version, kind = document.get("apiVersion"), document.get("kind")
+    api_version = document.get("apiVersion")
+    kind = document.get("kind")
     if not (api_version and kind):
         raise PolicyError(f"unknown group version field {GROUP}/__internal, Kind=Policy in policy")
     if api_version != API_VERSION or kind != "Policy":
@@ -149,7 +153,10 @@ def _rule(rule: dict[str, Any], omitted: frozenset[str], no_managed: bool) -> Ru
         GroupResources(one.get("group") or "", tuple(one.get("resources") or ()), tuple(one.get("resourceNames") or ()))
         for one in rule.get("resources") or ()
     )
-    users, groups, verbs, namespaces = (frozenset(rule.get(name) or ()) for name in ("users", "userGroups", "verbs", "namespaces"))
+    users = frozenset(rule.get("users") or ())
+    groups = frozenset(rule.get("userGroups") or ())
+    verbs = frozenset(rule.get("verbs") or ())
+    namespaces = frozenset(rule.get("namespaces") or ())
     return Rule(outcome, users, groups, verbs, namespaces, resources, tuple(rule.get("nonResourceURLs") or ()))
 
 

@@ -101,8 +101,11 @@ class RequestHeader:
     def __init__(
         self, authority: CertificateAuthority, allowed: Sequence[str], users: Sequence[str], groups: Sequence[str], extras: Sequence[str]
     ) -> None:
-        self._authority, self._allowed = authority, tuple(allowed)
-        self._users, self._groups, self._extras = users, groups, extras
+        self._authority = authority
+        self._allowed = tuple(allowed)
+        self._users = users
+        self._groups = groups
+        self._extras = extras
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
         if not request.peer_certificate:

@@ -30,14 +30,16 @@ class LegacyTokens:
     """`write` puts a changed Secret back; it is there once the server can write. Without `looks_up` the signature is enough."""
 
     def __init__(self, lister: Lister, looks_up: bool = True) -> None:
-        self._lister, self._looks_up = lister, looks_up
+        self._lister = lister
+        self._looks_up = looks_up
         self.write: Callable[[Object], Awaitable[None]] | None = None
 
     async def account(self, token: str, claims: Object) -> UserInfo:
         """Whose token it is. Raises Unauthorized when the Secret or the account is not what it was."""
-        namespace, secret_name, name, uid = (
-            str(claims.get(_CLAIM + part) or "") for part in ("namespace", "secret.name", "service-account.name", "service-account.uid")
-        )
+        namespace = str(claims.get(_CLAIM + "namespace") or "")
+        secret_name = str(claims.get(_CLAIM + "secret.name") or "")
+        name = str(claims.get(_CLAIM + "service-account.name") or "")
+        uid = str(claims.get(_CLAIM + "service-account.uid") or "")
         if claims["sub"] != f"system:serviceaccount:{namespace}:{name}":
             raise Unauthorized("sub claim is invalid")
         user = UserInfo(claims["sub"], uid, ("system:serviceaccounts", f"system:serviceaccounts:{namespace}"), {})

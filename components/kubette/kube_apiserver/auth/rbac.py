@@ -59,7 +59,8 @@ class Rbac:
 
     async def _cluster_bindings(self, user: UserInfo) -> list[tuple[Object, Object]]:
         """Kept until one changes: a cluster has some sixty, and every request would walk them all."""
-        who, version = (user.name, *user.groups), await self._lister.version(_GROUP, "clusterrolebindings")
+        who = (user.name, *user.groups)
+        version = await self._lister.version(_GROUP, "clusterrolebindings")
         kept = self._bound.get(who)
         if kept is None or kept[0] != version:
             bindings = await self._lister.list(_GROUP, "clusterrolebindings")

@@ -48,7 +48,8 @@ def subject_matches(subject: dict[str, Any], user: UserInfo, binding_namespace: 
 
 def describe_grant(binding: dict[str, Any], subject: dict[str, Any]) -> str:
     """A binding as the reason of an allowed request names it (namespaced names are name/namespace there)."""
-    metadata, reference = binding["metadata"], binding["roleRef"]
+    metadata = binding["metadata"]
+    reference = binding["roleRef"]
     namespace = metadata.get("namespace", "")
     kind, name = ("RoleBinding", f"{metadata['name']}/{namespace}") if namespace else ("ClusterRoleBinding", metadata["name"])
     who = subject["name"]

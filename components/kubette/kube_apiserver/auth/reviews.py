@@ -81,8 +81,10 @@ def _is_readable(selector: Object, *, of_fields: bool) -> bool:
 
 def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
     """Raises Invalid. Upstream's errors name the group and no kind."""
-    spec, metadata = obj.get("spec") or {}, {name: value for name, value in (obj.get("metadata") or {}).items() if name != "managedFields"}
-    resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
+    spec = obj.get("spec") or {}
+    metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name != "managedFields"}
+    resource = spec.get("resourceAttributes")
+    path = spec.get("nonResourceAttributes")
     narrowed = {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
     errors: list[FieldError] = []
     if resource is not None and path is not None:
@@ -103,7 +105,8 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
 
 
 def _selector_errors(selector: Object, path: str) -> list[FieldError]:
-    raw, requirements = selector.get("rawSelector"), selector.get("requirements") or []
+    raw = selector.get("rawSelector")
+    requirements = selector.get("requirements") or []
     if raw and requirements:
         return [field_errors.invalid(f"{path}.rawSelector", raw, "may not specified at the same time as requirements")]
     if not raw and not requirements:
@@ -120,7 +123,9 @@ def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]
     """An operator that nobody knows yet is no error."""
     errors = []
     for index, requirement in enumerate(requirements):
-        where, operator, values = f"{path}[{index}]", requirement.get("operator"), requirement.get("values")
+        where = f"{path}[{index}]"
+        operator = requirement.get("operator")
+        values = requirement.get("values")
         if not requirement.get("key"):
             errors.append(field_errors.required(f"{where}.key", "must be specified"))
         if operator in ("In", "NotIn") and not values:

@@ -21,7 +21,9 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 _LEEWAY_S = 60  # go-jose's: the clocks of two API servers differ
 MIN_EXPIRATION_S = 600
 MAX_EXPIRATION_S = 1 << 32
-_PROJECTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600  # what the volume of every pod asks for, and what it may be given instead
+# what the volume of every pod asks for, and what it may be given instead
+_PROJECTED_S = 3607
+_EXTENDED_S = 365 * 24 * 3600
 _CACHED_TOKENS = 1024  # verifying a signature costs more than most requests
 
 
@@ -68,13 +70,15 @@ class TokenIssuer:
     """Signs tokens with --service-account-signing-key-file. Those of pods for the audiences `extended` outlive the expiry that is told."""
 
     def __init__(self, issuer: str, signing_key_file: str, extended: Sequence[str] = ()) -> None:
-        self.issuer, self._extended = issuer, frozenset(extended)
+        self.issuer = issuer
+        self._extended = frozenset(extended)
         try:
             self._key = private_keys.load(Path(signing_key_file).read_bytes())
         except (OSError, ValueError) as error:
             raise StartupError(f"failed to build token generator: {error}") from error
         public = self._key.public_key()
-        self._kid, self._alg = key_id(public), _algorithm(public)
+        self._kid = key_id(public)
+        self._alg = _algorithm(public)
 
     def issue(
         self, namespace: str, account: dict[str, Any], audiences: Sequence[str], lifetime_s: int, bound: dict[str, dict[str, str]]
@@ -103,7 +107,9 @@ class ServiceAccountToken:
     """Recognises tokens signed by any of --service-account-key-file."""
 
     def __init__(self, issuers: Sequence[str], key_files: Sequence[str], audiences: Sequence[str], lister: Lister, looks_up: bool = True) -> None:
-        self._issuers, self._audiences, self._lister = tuple(issuers), tuple(audiences), lister
+        self._issuers = tuple(issuers)
+        self._audiences = tuple(audiences)
+        self._lister = lister
         self._keys = {key_id(key): key for key in _load_keys(key_files)}
         self._verified: dict[str, dict[str, Any]] = {}
         self.legacy = LegacyTokens(lister, looks_up)
@@ -139,7 +145,8 @@ class ServiceAccountToken:
         if claims.get("nbf", 0) > SYSTEM_CLOCK.wall() + _LEEWAY_S:
             raise Unauthorized("service account token is not valid yet")
         private = claims.get("kubernetes.io") or {}
-        namespace, account = private.get("namespace", ""), private.get("serviceaccount") or {}
+        namespace = private.get("namespace", "")
+        account = private.get("serviceaccount") or {}
         if not account:
             raise Unauthorized("service account token names no service account")
         await self._check_bound(namespace, private)

@@ -13,7 +13,8 @@ log = logs.logger(__name__)
 
 GROUP = "flowcontrol.apiserver.k8s.io"
 RESOURCES = SCHEMAS, LEVELS = "flowschemas", "prioritylevelconfigurations"
-RETRY_S, RESYNC_S = 1.0, 3600.0
+RETRY_S = 1.0
+RESYNC_S = 3600.0
 
 
 async def follow(core: Core, resource: str) -> None:

@@ -63,7 +63,8 @@ class PostStart:
         self._loopback = Loopback(core)
         self._done: set[str] = set()
         self._service: KubernetesService | None = None
-        self._client, self._config = client, config
+        self._client = client
+        self._config = config
         self._hooks: dict[str, Hook] = dict.fromkeys(STARTED_WITH_THE_SERVER, _started)
         if core.resources.table.minor >= STORAGE_READINESS_SINCE:
             self._hooks["storage-readiness"] = self._storage
@@ -158,7 +159,8 @@ class PostStart:
 
     async def _reconcile(self, wanted: dict[str, Any]) -> None:
         """One default role or binding."""
-        group, resource = "rbac.authorization.k8s.io", wanted["kind"].lower() + "s"
+        group = "rbac.authorization.k8s.io"
+        resource = wanted["kind"].lower() + "s"
         current = await self._loopback.get(group, resource, meta.namespace(wanted), meta.name(wanted))
         changed = default_roles.reconciled(wanted, current)
         if changed is None:

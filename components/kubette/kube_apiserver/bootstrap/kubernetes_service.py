@@ -12,7 +12,8 @@ class KubernetesService:
     def __init__(self, config: Config, loopback: Loopback, client: Client, port: int) -> None:
         self._loopback = loopback
         self._leases = MasterLeases(client, config.options.etcd_prefix)
-        self._address, self._port = config.advertise_address, port
+        self._address = config.advertise_address
+        self._port = port
         self._cluster_ip = str(config.service_range.network_address + 1)
 
     async def reconcile(self) -> None:

@@ -29,7 +29,9 @@ SUSPICIOUS_PERIOD_S = 5.0
 
 class Repair:
     def __init__(self, core: Core, allocators: ServiceAllocators) -> None:
-        self._core, self._addresses, self._ports = core, allocators.addresses, allocators.ports
+        self._core = core
+        self._addresses = allocators.addresses
+        self._ports = allocators.ports
         self._clock = ClusterClock(core.clock)
         self._due: dict[Finding, float] = {}
 
@@ -57,7 +59,8 @@ class Repair:
     async def look(self) -> None:
         if (store := self._store("", "services")) is None:
             return
-        addresses, (ports, revision) = await self._addresses.stored(), await self._ports.stored()
+        addresses = await self._addresses.stored()
+        (ports, revision) = await self._ports.stored()
         await store.wait_ready()
         await store.consistent()
         services = await self._core.lister.list("", "services")

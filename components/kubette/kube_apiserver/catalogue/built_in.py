@@ -19,5 +19,6 @@ def definitions(table: KindTable, schemas: Schemas, store_of: Callable[[Kind], S
         stored = table.by_resource(kind.stored_gv.group, kind.stored_gv.version, kind.resource) or kind
         if kind.stored and stored.storage_prefix not in stores:
             stores[stored.storage_prefix] = store_of(stored)
-        schema, strategy = schemas.for_gvk(*kind.gvk), lookup.strategy_for(stored, kind, table.minor)
+        schema = schemas.for_gvk(*kind.gvk)
+        strategy = lookup.strategy_for(stored, kind, table.minor)
         yield Definition(kind, stored, schema, strategy, stores.get(stored.storage_prefix), table.minor, deprecation.warning(kind, table.minor))

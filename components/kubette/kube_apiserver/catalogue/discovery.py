@@ -21,7 +21,8 @@ Object = dict[str, Any]
 JSON = "application/json"
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 # Of the APIService that the server makes for a group-version of custom resources.
-CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY = 1000, 100
+CUSTOM_GROUP_PRIORITY = 1000
+CUSTOM_VERSION_PRIORITY = 100
 _HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
 
 

@@ -263,7 +263,8 @@ def _names(definitions: Object) -> Names:
 
 
 def _gvk(operation: Operation) -> Object:
-    kind, subresource = operation.kind, operation.subresource
+    kind = operation.kind
+    subresource = operation.subresource
     if subresource is not None and subresource.version:
         return {"group": subresource.group, "version": subresource.version, "kind": subresource.kind}
     return {"group": kind.group, "version": kind.version, "kind": subresource.kind if subresource is not None and subresource.kind else kind.kind}
@@ -281,7 +282,8 @@ def _consumed(operation: Operation) -> list[str]:
 
 
 def _operation_id(operation: Operation) -> str:
-    kind, action = operation.kind, operation.action
+    kind = operation.kind
+    action = operation.action
     verb = {"get": "read", "post": "create", "put": "replace", "deletecollection": "delete"}.get(action, action)
     if action == "connect":
         verb = "connect" + operation.method.capitalize()
@@ -292,10 +294,12 @@ def _operation_id(operation: Operation) -> str:
 
 
 def _head(operation: Operation) -> Object:
-    kind, group = operation.kind, _group_word(operation.kind)
+    kind = operation.kind
+    group = _group_word(operation.kind)
     tag = f"{group[0].lower()}{group[1:]}_{kind.version}"
     part = f"{operation.subresource.name} of " if operation.subresource else ""
-    this, one = f"{part}the specified", part + ("an" if kind.kind[0] in "AEIOU" else "a")
+    this = f"{part}the specified"
+    one = part + ("an" if kind.kind[0] in "AEIOU" else "a")
     doing = {
         "get": f"read {this}",
         "list": "list objects of kind" if kind.is_custom else "list or watch objects of kind",
@@ -384,7 +388,8 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     parameters = _parameters(operation, v3=True)
     if parameters:
         out["parameters"] = parameters
-    body, answer = _body_name(operation, names), _answer_name(operation, names)
+    body = _body_name(operation, names)
+    answer = _answer_name(operation, names)
     used.update(name for name in (body, answer) if name)
     if body:
         content = {media_type: {"schema": {"$ref": V3_SCHEMAS + body}} for media_type in _consumed(operation)}
@@ -402,7 +407,8 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
 
 def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     out = _head(operation)
-    body, answer = _body_name(operation, names), _answer_name(operation, names)
+    body = _body_name(operation, names)
+    answer = _answer_name(operation, names)
     used.update(name for name in (body, answer) if name)
     parameters = _parameters(operation, v3=False)
     if body:

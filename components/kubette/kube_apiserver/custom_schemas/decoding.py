@@ -103,7 +103,8 @@ class Decoder:
     """Of one version. `prunes` is false for a definition with `spec.preserveUnknownFields`, which only an old cluster's etcd can hold."""
 
     def __init__(self, schema: Node, object_meta: Schema, prunes: bool = True) -> None:
-        self._schema, self._object_meta = schema, object_meta
+        self._schema = schema
+        self._object_meta = object_meta
         self._kept = schema if prunes else _ANYTHING
         self._has_defaults = any("default" in node for node in keywords.every(schema))
 

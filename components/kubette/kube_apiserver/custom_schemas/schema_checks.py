@@ -102,7 +102,8 @@ def _children(node: Node, path: str, place: _Place) -> Iterator[tuple[Node, str,
 
 
 def _list(node: Node, path: str) -> Iterator[FieldError]:
-    form, items = node.get(LIST_TYPE), keywords.single(node, "items") or {}
+    form = node.get(LIST_TYPE)
+    items = keywords.single(node, "items") or {}
     if form == "set" and node.get("type") == "array":
         for of_item, mark, unmarked in (("array", LIST_TYPE, "atomic"), ("object", MAP_TYPE, "granular")):
             if items.get("type") == of_item and items.get(mark, unmarked) != "atomic":
@@ -117,7 +118,8 @@ def _list(node: Node, path: str) -> Iterator[FieldError]:
     for name in node.get(LIST_KEYS, ()) if form == "map" else ():
         if (key := items.get("properties", {}).get(name)) is None:
             continue
-        where, because = f"{path}.items.properties[{name}]", f"this property is in {LIST_KEYS}, so it"
+        where = f"{path}.items.properties[{name}]"
+        because = f"this property is in {LIST_KEYS}, so it"
         if "default" not in key and name not in items.get("required", ()):
             yield required(f"{where}.default", f"{because} must have a default or be a required property")
         if "nullable" in key:
@@ -125,7 +127,8 @@ def _list(node: Node, path: str) -> Iterator[FieldError]:
 
 
 def _keyed_list(node: Node, path: str) -> Iterator[FieldError]:
-    keys, items = node.get(LIST_KEYS, []), node.get("items")
+    keys = node.get(LIST_KEYS, [])
+    items = node.get("items")
     if not keys:
         yield required(f"{path}.{LIST_KEYS}", f"must not be empty if {LIST_TYPE} is map")
     if items is None:

@@ -6,7 +6,9 @@ from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, re
 from kubette.kube_apiserver.custom_schemas import keywords, values
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
-_ROOT, _ITEM, _FIELD = "at the root", "for specified array items", "for specified object fields"
+_ROOT = "at the root"
+_ITEM = "for specified array items"
+_FIELD = "for specified object fields"
 _FOREIGN = ("id", "$schema", "$ref", "patternProperties", "dependencies", "additionalItems", "definitions")
 # What an alternative may not say, and how its absence is called.
 _OF_STRUCTURE = {

@@ -19,6 +19,7 @@ def check(obj: Object, kind: Kind) -> None:
     """Raises Invalid."""
     wanted = {"kind": kind.kind, "apiVersion": kind.api_version}
     if errors := [field_errors.invalid(name, obj.get(name, ""), f"must be {value}") for name, value in wanted.items() if obj.get(name) != value]:
-        metadata, group = obj.get("metadata"), str(obj.get("apiVersion", kind.api_version)).rpartition("/")[0]
+        metadata = obj.get("metadata")
+        group = str(obj.get("apiVersion", kind.api_version)).rpartition("/")[0]
         name = str(metadata.get("name", "")) if isinstance(metadata, dict) else ""
         raise status.invalid(f"{obj.get('kind', kind.kind)}.{group}".rstrip("."), name, errors)

@@ -53,7 +53,8 @@ def _is_multiple(value: float, factor: float) -> bool:
 
 class _Walk:
     def __init__(self, root: str, minor: int) -> None:
-        self._root, self._minor = root, minor
+        self._root = root
+        self._minor = minor
         self.errors: list[FieldError] = []
         self.visited = 0
 

@@ -113,7 +113,9 @@ class AtRest:
     """Who encrypts a resource now. Raises StartupError when the file cannot be used."""
 
     def __init__(self, path: str, is_reloaded: bool, metrics: Metrics) -> None:
-        self._path, self.is_reloaded, self._metrics = path, is_reloaded, metrics
+        self._path = path
+        self.is_reloaded = is_reloaded
+        self._metrics = metrics
         try:
             self._reading = read(path, is_reloaded, metrics)
         except ConfigurationError as error:
@@ -167,7 +169,8 @@ class AtRest:
             self._metrics.reloaded("failure")
             log.error(f"error processing encryption config file {self._path}", err=error)
             return False
-        before, self._reading = self._reading, reading
+        before = self._reading
+        self._reading = reading
         self._metrics.in_force(reading.digest)
         self._metrics.reloaded("success")
         log.v(2, "Loaded new kms encryption config content", name="encryption-provider-config-automatic-reload-controller")

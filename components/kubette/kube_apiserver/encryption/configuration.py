@@ -127,7 +127,8 @@ def _rule(rule: dict[str, Any]) -> Rule:
 def _provider(provider: dict[str, Any]) -> Provider:
     ((kind, given),) = ((kind, given) for kind, given in provider.items() if given is not None)
     if kind == "kms":
-        api_version, timeout_s = given.get("apiVersion") or "v1", flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
+        api_version = given.get("apiVersion") or "v1"
+        timeout_s = flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
         return Provider(kind, kms=Kms(api_version, given["name"], given["endpoint"], timeout_s))
     return Provider(kind, tuple(Key(key["name"], base64.b64decode(key["secret"])) for key in given.get("keys", ())))
 
@@ -137,7 +138,8 @@ def _provider(provider: dict[str, Any]) -> Provider:
 
 def _check_type(document: Any) -> None:
     found = document if isinstance(document, dict) else {}
-    api_version, kind = found.get("apiVersion"), found.get("kind")
+    api_version = found.get("apiVersion")
+    kind = found.get("kind")
     for name, value in (("Kind", kind), ("apiVersion", api_version)):
         if not value:
             raise ConfigurationError(f"Object '{name}' is missing in the configuration")
@@ -149,7 +151,8 @@ def _unknown_fields(value: dict[str, Any], fields: _Fields, path: str, go_path: 
     """The paths of fields that the type does not have. Raises ConfigurationError for a value of another type."""
     unknown: list[str] = []
     for name, given in value.items():
-        where, go_where = child(path, name), f"{go_path}.{name}"
+        where = child(path, name)
+        go_where = f"{go_path}.{name}"
         if name not in fields:
             unknown.append(where)
             continue
@@ -186,8 +189,10 @@ def _validate(rules: Sequence[dict[str, Any]], is_reloaded: bool) -> list[FieldE
     plugins: set[str] = set()
     for number, rule in enumerate(rules):
         path = child("resources", number)
-        names, providers = rule.get("resources") or [], rule.get("providers") or []
-        resources_path, providers_path = child(path, "resources"), child(path, "providers")
+        names = rule.get("resources") or []
+        providers = rule.get("providers") or []
+        resources_path = child(path, "resources")
+        providers_path = child(path, "providers")
         if not names:
             errors.append(_at_least_one(resources_path))
         errors += _validate_overlap(names, resources_path)
@@ -272,7 +277,9 @@ def _validate_keys(keys: Sequence[dict[str, str]], path: str, sizes: tuple[int, 
 
 def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reloaded: bool) -> list[FieldError]:
     errors = []
-    name, endpoint, api_version = given.get("name") or "", given.get("endpoint") or "", given.get("apiVersion") or "v1"
+    name = given.get("name") or ""
+    endpoint = given.get("endpoint") or ""
+    api_version = given.get("apiVersion") or "v1"
     is_first_version = api_version == "v1"
     if not name:
         errors.append(field_errors.required(child(path, "name"), "name is a mandatory field for a provider"))

@@ -29,10 +29,14 @@ PREFIX = b"k8s:enc:kms:v2:"
 VERSIONS = ("v2", "v2beta1")
 SERVICE = "/v2.KeyManagementService/"
 SEED_BYTES = INFO_BYTES = KEY_BYTES = 32
-STATUS_PERIOD_S, STATUS_RETRY_S = 60.0, 10.0
+STATUS_PERIOD_S = 60.0
+STATUS_RETRY_S = 10.0
 WRITE_SEED_S = 180.0  # how long a plugin may be away before writes fail: within it a new key is used, or an error is seen
-HEALTHY_S, UNHEALTHY_S = 20.0, 3.0  # how long an answer of the health check counts
-FIELD_BYTES_MAX, ANNOTATIONS_BYTES_MAX = 1024, 32 * 1024
+# how long an answer of the health check counts
+HEALTHY_S = 20.0
+UNHEALTHY_S = 3.0
+FIELD_BYTES_MAX = 1024
+ANNOTATIONS_BYTES_MAX = 32 * 1024
 SEEDS_MAX = 1000
 SEED = pb.HKDF_SHA256_XNONCE_AES_GCM_SEED
 
@@ -72,7 +76,8 @@ class Plugin:
     """One plugin, and the transformer of the values that it has the key of. `keep` must run."""
 
     def __init__(self, config: Kms, metrics: Metrics) -> None:
-        self.name, self.timeout_s = config.name, config.timeout_s
+        self.name = config.name
+        self.timeout_s = config.timeout_s
         path = urlsplit(config.endpoint).path
         target = f"unix-abstract:{path[2:]}" if path.startswith("/@") else f"unix:{path}"
         self._channel = grpc.aio.insecure_channel(target, options=[("grpc.default_authority", "localhost")])
@@ -94,7 +99,8 @@ class Plugin:
         call = self._channel.unary_unary(
             SERVICE + method, request_serializer=type(request).SerializeToString, response_deserializer=response.FromString
         )
-        began, code = SYSTEM_CLOCK.monotonic(), "OK"
+        began = SYSTEM_CLOCK.monotonic()
+        code = "OK"
         try:
             return await call(request, timeout=self.timeout_s, wait_for_ready=True)
         except grpc.aio.AioRpcError as error:

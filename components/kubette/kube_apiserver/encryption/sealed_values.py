@@ -19,7 +19,9 @@ class SealedValues:
     """`storage.values.Sealed` for one resource. Raises Unreadable for a value that cannot be decrypted, ApiError for one that cannot be encrypted."""
 
     def __init__(self, client: Client, at_rest: AtRest, resource: GroupResource) -> None:
-        self._client, self._at_rest, self._resource = client, at_rest, resource
+        self._client = client
+        self._at_rest = at_rest
+        self._resource = resource
 
     @property
     def _transformer(self) -> Transformer:

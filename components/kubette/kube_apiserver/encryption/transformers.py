@@ -72,7 +72,8 @@ class AesCbc:
 
     async def to_storage(self, data: bytes, place: Place) -> bytes:
         iv = os.urandom(AES_BLOCK_BYTES)
-        padder, encryptor = self._padding.padder(), self._cipher(iv).encryptor()
+        padder = self._padding.padder()
+        encryptor = self._cipher(iv).encryptor()
         return iv + encryptor.update(padder.update(data) + padder.finalize()) + encryptor.finalize()
 
     async def from_storage(self, data: bytes, place: Place) -> tuple[bytes, bool]:
@@ -80,7 +81,8 @@ class AesCbc:
             raise TransformError(TOO_SHORT)
         if len(data) % AES_BLOCK_BYTES:
             raise TransformError("the stored data is not a multiple of the block size")
-        decryptor, unpadder = self._cipher(data[:AES_BLOCK_BYTES]).decryptor(), self._padding.unpadder()
+        decryptor = self._cipher(data[:AES_BLOCK_BYTES]).decryptor()
+        unpadder = self._padding.unpadder()
         padded = decryptor.update(data[AES_BLOCK_BYTES:]) + decryptor.finalize()
         try:
             return unpadder.update(padded) + unpadder.finalize(), False
@@ -141,7 +143,9 @@ class Chain:
     """Several transformers, told apart by what values begin with. The first one writes; a value that is not its work is stale."""
 
     def __init__(self, links: Sequence[tuple[bytes, Transformer]], no_match: str, observe: Observe) -> None:
-        self._links, self._no_match, self._observe = tuple(links), no_match, observe
+        self._links = tuple(links)
+        self._no_match = no_match
+        self._observe = observe
 
     async def to_storage(self, data: bytes, place: Place) -> bytes:
         began = SYSTEM_CLOCK.monotonic()

@@ -79,7 +79,9 @@ def _names(inputs: Inputs) -> dict[str, Any]:
     }
     if inputs.authorizer:
         resource = request["requestResource"]
-        subresource, namespace, name = (request.get(key, "") for key in ("requestSubResource", "namespace", "name"))
+        subresource = request.get("requestSubResource", "")
+        namespace = request.get("namespace", "")
+        name = request.get("name", "")
         asked = Question(resource["group"], resource["resource"], subresource, namespace, name)
         names["authorizer"] = Asking(Question(), inputs.answers)
         names["authorizer.requestResource"] = ResourceCheck(asked, inputs.answers)

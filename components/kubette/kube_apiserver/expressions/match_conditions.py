@@ -28,7 +28,9 @@ def check_match_conditions(
     errors = [too_many(path, len(conditions), _COUNT_MAX)] if len(conditions) > _COUNT_MAX else []
     seen = set()
     for index, condition in enumerate(conditions):
-        at, name, text = f"{path}[{index}]", condition.get("name"), (condition.get("expression") or "").strip()
+        at = f"{path}[{index}]"
+        name = condition.get("name")
+        text = (condition.get("expression") or "").strip()
         errors += compiler.condition(text).errors(f"{at}.expression") if text else [required(f"{at}.expression")]
         errors += [invalid(f"{at}.name", name, problem) for problem in names.qualified_name(name)] if name else [required(f"{at}.name")]
         if name and name in seen:

@@ -65,15 +65,19 @@ def subject_of(schema: Schema, is_resource: bool) -> Subject:
 
 def field_path(text: str, schema: Schema) -> str | None:
     """`.labels['a.b']` as errors write it, `labels[a.b]`; None if the schema has no such field."""
-    path, at = "", 0
+    path = ""
+    at = 0
     while at < len(text):
         if not (step := _STEP.match(text, at)):
             return None
-        name, at = step[1] or re.sub(r"\\(.)", lambda escape: _ESCAPED[escape[1]], step[2]), step.end()
+        name = step[1] or re.sub(r"\\(.)", lambda escape: _ESCAPED[escape[1]], step[2])
+        at = step.end()
         if name in (schema.get("properties") or ()):
-            path, schema = field_errors.child(path, name), schema["properties"][name]
+            path = field_errors.child(path, name)
+            schema = schema["properties"][name]
         elif not schema.get("properties") and schema.get("additionalProperties") is not None:
-            path, schema = field_errors.key(path, name), schemas.values_schema(schema) or {}
+            path = field_errors.key(path, name)
+            schema = schemas.values_schema(schema) or {}
         else:
             return None
     return path

@@ -64,7 +64,9 @@ def _places(place: _Place) -> Iterator[_Place]:
 
 
 def _malformed(rule: Rule, schema: Schema, path: str) -> Iterator[FieldError]:
-    text, message, target = (rule.get(key) or "" for key in ("rule", "message", "fieldPath"))
+    text = rule.get("rule") or ""
+    message = rule.get("message") or ""
+    target = rule.get("fieldPath") or ""
     if not text.strip():
         yield required(f"{path}.rule", "rule is not specified")
     elif message.isspace():

@@ -140,7 +140,8 @@ class _Walk:
         if old is not None and any("oldSelf" in program.variables for _, program, _ in programs):
             variables["oldSelf"] = node.read(old)
         for rule, program, message in programs:
-            given, is_transition = variables, "oldSelf" in program.variables
+            given = variables
+            is_transition = "oldSelf" in program.variables
             if rule.get("optionalOldSelf"):
                 given = {**variables, "oldSelf": Optional(variables["oldSelf"]) if "oldSelf" in variables else NONE}
             elif is_transition and old is None:

@@ -19,7 +19,9 @@ from kubette.component_base.run import StartupError
 POOLS_MAX = 200  # upstream's cache of clients; beyond it the one that was not used for longest is closed
 BODY_BYTES_MAX = 256 << 20  # a converted list may be long
 NOT_PEM = "unable to load root certificates: unable to parse bytes as PEM block"
-_NAME_MISMATCH, _ADDRESS_MISMATCH = 62, 64  # X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH
+# X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH
+_NAME_MISMATCH = 62
+_ADDRESS_MISMATCH = 64
 
 
 class Unreachable(Exception):

@@ -48,7 +48,9 @@ def ready_addresses(slices: list[Object], name_of_port: str) -> list[Address]:
 
 class Resolver:
     def __init__(self, lister: Lister, rng: random.Random, *, routes_to_endpoints: bool) -> None:
-        self._lister, self._rng, self._routes_to_endpoints = lister, rng, routes_to_endpoints
+        self._lister = lister
+        self._rng = rng
+        self._routes_to_endpoints = routes_to_endpoints
 
     async def service(self, reference: Object) -> Object | None:
         return await self._lister.get("", "services", reference["namespace"], reference["name"])
@@ -59,7 +61,8 @@ class Resolver:
 
     async def resolve(self, reference: Object) -> Address:
         """Raises Unresolved."""
-        name, port = reference["name"], name_of(reference).port
+        name = reference["name"]
+        port = name_of(reference).port
         service = await self.service(reference)
         if service is None:
             raise Unresolved(f'service "{name}" not found')

@@ -19,7 +19,10 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 
-USER, GROUP, UID, EXTRA = "Impersonate-User", "Impersonate-Group", "Impersonate-Uid", "Impersonate-Extra-"
+USER = "Impersonate-User"
+GROUP = "Impersonate-Group"
+UID = "Impersonate-Uid"
+EXTRA = "Impersonate-Extra-"
 PREFIX = "impersonate-"
 _SERVICE_ACCOUNT = "system:serviceaccount:"
 

@@ -35,7 +35,8 @@ class Gate:
     def __init__(self, seats: int, registry: Registry) -> None:
         self._seats = Seats(seats)
         self._has_turn_coming = False
-        prefix, by = "apiserver_flowcontrol_", ("flow_schema", "priority_level")
+        prefix = "apiserver_flowcontrol_"
+        by = ("flow_schema", "priority_level")
         self._dispatched = registry.counter(prefix + "dispatched_requests_total", "[BETA] Number of requests that got a seat.", by)
         self._rejected = registry.counter(prefix + "rejected_requests_total", "[BETA] Number of requests that were refused.", (*by, "reason"))
         self._executing = registry.gauge(prefix + "current_executing_requests", "[BETA] Number of requests that have a seat.", by)
@@ -93,8 +94,11 @@ class Gate:
         self._plan_turn()
 
     async def _wait(self, kind: Class, flow: str, patience_s: float) -> None:
-        loop, seated, is_let_in = asyncio.get_running_loop(), asyncio.Event(), False
-        number, began = kind.level.enqueue(flow, seated), loop.time()
+        loop = asyncio.get_running_loop()
+        seated = asyncio.Event()
+        is_let_in = False
+        number = kind.level.enqueue(flow, seated)
+        began = loop.time()
         self._waiting.inc(*kind.labels)
         try:
             async with asyncio.timeout(patience_s):

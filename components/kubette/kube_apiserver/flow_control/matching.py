@@ -33,7 +33,8 @@ def _is(user: UserInfo, subject: Object) -> bool:
         return subject["user"]["name"] in ("*", user.name)
     if subject["kind"] == "Group":
         return subject["group"]["name"] in ("*", *user.groups)
-    account, (prefix, _, name) = subject["serviceAccount"], user.name.rpartition(":")
+    account = subject["serviceAccount"]
+    (prefix, _, name) = user.name.rpartition(":")
     return prefix == f"system:serviceaccount:{account['namespace']}" and account["name"] in ("*", name)
 
 

@@ -18,7 +18,8 @@ from typing import Any
 
 Object = dict[str, Any]
 
-BEGUN_A_TURN_ALONE, BEGUN_A_TURN_SHARED = 4, 2
+BEGUN_A_TURN_ALONE = 4
+BEGUN_A_TURN_SHARED = 2
 
 
 class Rejected(Exception):
@@ -120,7 +121,8 @@ class Seats:
 @functools.lru_cache(1024)
 def _hand(flow: str, queues: int, size: int) -> list[int]:
     """`size` different queues, the same for a flow each time."""
-    entropy, hand = int.from_bytes(hashlib.sha256(flow.encode()).digest()), list[int]()
+    entropy = int.from_bytes(hashlib.sha256(flow.encode()).digest())
+    hand = list[int]()
     for left in range(queues, queues - size, -1):
         entropy, card = divmod(entropy, left)
         for dealt in sorted(hand):

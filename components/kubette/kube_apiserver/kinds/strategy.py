@@ -104,7 +104,8 @@ class Strategy:
         for name in set(obj) | set(old):
             if name not in ("status", "metadata", "apiVersion", "kind"):
                 restore(obj, old, name)
-        metadata, old_metadata = meta.metadata(obj), old.get("metadata") or {}
+        metadata = meta.metadata(obj)
+        old_metadata = old.get("metadata") or {}
         for name in ("deletionTimestamp", "ownerReferences", *(("labels",) if self.status_keeps_labels else ())):
             restore(metadata, old_metadata, name)
 

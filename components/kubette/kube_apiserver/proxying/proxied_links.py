@@ -70,7 +70,8 @@ class _StartTags(HTMLParser):
 def rewritten(page: bytes, host: str, prefix: str) -> bytes:
     """The page with its addresses moved."""
     text = page.decode("latin-1")  # one character a byte, whatever the encoding: marks and addresses are ASCII
-    parts, position = [], 0
+    parts = []
+    position = 0
     for start, element, tag in _StartTags(text).found:
 
         def move(match: re.Match[str], names: tuple[str, ...] = ADDRESSES[element]) -> str:

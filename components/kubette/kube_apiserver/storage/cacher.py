@@ -59,7 +59,9 @@ class Cacher:
         self.kind = kind
         self.prefix = keys.resource_prefix(etcd_prefix, kind)
         self.head = record.head_of(kind.api_version, kind.kind)
-        self._values, self._feed, self._clock = values, feed, clock
+        self._values = values
+        self._feed = feed
+        self._clock = clock
         self.sealed = sealed
         self._capacity_min = self._capacity = max(capacity, 1)
         self.items: dict[str, Record] = {}
@@ -98,7 +100,8 @@ class Cacher:
             self.floor = self.changed = revision
             self._base += len(self._log)
             self._log = []
-            pending, self._pending = self._pending, None
+            pending = self._pending
+            self._pending = None
             for event in pending:
                 if event.kv.mod_revision > revision:
                     self.apply(event)
@@ -113,13 +116,15 @@ class Cacher:
             if not self.ready:
                 self._feed.unsubscribe(self)
                 self._pending = None
-            starting, self._starting = self._starting, None
+            starting = self._starting
+            self._starting = None
             starting.set_result(None)
 
     async def _list(self) -> tuple[dict[str, Record], int]:
         start = self.prefix.encode()
         end = keys.prefix_end(start)
-        skip, revision = len(start), 0
+        skip = len(start)
+        revision = 0
         items: dict[str, Record] = {}
         while True:
             answer = await self._values.range(start, end, limit=PAGE, revision=revision)
@@ -184,7 +189,8 @@ class Cacher:
 
     def wake(self) -> None:
         """Let the watchers look."""
-        waiters, self._waiters = self._waiters, set()
+        waiters = self._waiters
+        self._waiters = set()
         for future in waiters:
             if not future.done():
                 future.set_result(None)

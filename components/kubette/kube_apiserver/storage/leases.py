@@ -16,7 +16,8 @@ class Leases:
     """Grants and reuses."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._current: dict[int, tuple[int, float, int]] = {}  # TTL → lease, when it was granted, objects attached
         # No lock: that lets one waiter through in a turn of the loop, and on a busy server the queue at it would never end.
         self._no_grant = asyncio.Event()

@@ -143,6 +143,7 @@ class Record:
 
     def at_revision(self, revision: int) -> "Record":
         """The same content under a later resourceVersion: what a DELETED event shows."""
-        old, new = b'"resourceVersion":"%d"' % self.revision, b'"resourceVersion":"%d"' % revision
+        old = b'"resourceVersion":"%d"' % self.revision
+        new = b'"resourceVersion":"%d"' % revision
         # The first occurrence is the object's own: nothing but kind, apiVersion and metadata's brace stands before it.
         return Record(self.key, revision, self.data.replace(old, new, 1))

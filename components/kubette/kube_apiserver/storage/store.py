@@ -72,7 +72,9 @@ class Store:
         self._raw = client
         self._values = client if sealed is None else sealed
         self.cacher = Cacher(kind, etcd_prefix, self._values, feed, clock, capacity, sealed)
-        self._sealed, self._leases, self._feed = sealed, leases, feed
+        self._sealed = sealed
+        self._leases = leases
+        self._feed = feed
         self._head = self.cacher.head
         self._prefix = self.cacher.prefix
 
@@ -127,7 +129,8 @@ class Store:
 
     async def create(self, namespace: str, name: str, obj: Object, ttl_s: int = 0) -> Record:
         """Write a new object. Raises AlreadyExists."""
-        key, value = self._key(namespace, name), record.encode(obj)
+        key = self._key(namespace, name)
+        value = record.encode(obj)
         try:
             lease = await self._leases.lease_for(ttl_s) if ttl_s else 0
             answer = await self._values.put_if(key, value, 0, lease=lease)

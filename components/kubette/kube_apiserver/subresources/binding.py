@@ -52,7 +52,8 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         errors.append(field_errors.required("target.name"))
     if errors:
         raise status.invalid("Binding", call.info.name, errors)
-    uid, version = meta.uid(binding), meta.resource_version(binding)
+    uid = meta.uid(binding)
+    version = meta.resource_version(binding)
 
     async def change(pod: Object) -> Object | Remove:
         name = meta.name(pod)

@@ -87,7 +87,8 @@ async def _spend(call: Call, budget: Object, pod: Object, dry_run: bool) -> None
     async def change(pdb: Object) -> Object | Remove:
         current = pdb.setdefault("status", {})
         name = meta.name(pdb)
-        healthy, desired = current.get("currentHealthy", 0), current.get("desiredHealthy", 0)
+        healthy = current.get("currentHealthy", 0)
+        desired = current.get("desiredHealthy", 0)
         if not is_ready(pod):
             # An unhealthy pod protects nothing: it may go when the policy says so, or while the budget is met without it.
             policy = (pdb.get("spec") or {}).get("unhealthyPodEvictionPolicy", "IfHealthyBudget")

@@ -38,7 +38,8 @@ def _node_location(call: Call, node: Object, target: str) -> Location:
 
 async def _admit(call: Call) -> None:
     """A CONNECT, whose object is the query as PodExecOptions and its like. Before anything is looked up."""
-    subresource, query = call.info.subresource, call.request.query
+    subresource = call.info.subresource
+    query = call.request.query
     row = call.resource.kind.subresource(subresource)
     assert row is not None
     given: Object = {"kind": row.kind, "apiVersion": "v1"}

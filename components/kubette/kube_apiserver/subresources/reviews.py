@@ -25,7 +25,8 @@ async def _read(call: Call) -> Object:
 
 async def create(call: Call) -> Answer:
     """Any review."""
-    obj, core = await _read(call), call.core
+    obj = await _read(call)
+    core = call.core
     match call.resource.kind.kind:
         case "TokenReview":
             answer = await reviews.token_review(obj, core.identity.authenticate_token, core.identity.audiences)

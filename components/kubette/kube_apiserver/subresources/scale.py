@@ -44,7 +44,8 @@ def _selector(call: Call, obj: Object) -> str:
 
 def scale_of(call: Call, obj: Object) -> Object:
     """The Scale of a workload."""
-    metadata, paths = obj["metadata"], _paths(call)
+    metadata = obj["metadata"]
+    paths = _paths(call)
     out: Object = {
         "kind": "Scale",
         "apiVersion": API_VERSION,
@@ -85,7 +86,8 @@ async def replace(call: Call) -> Answer:
 async def change(call: Call) -> Answer:
     """PATCH, of every type."""
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
-    schema, patch_type = _schema(call), patch.media_type(call)
+    schema = _schema(call)
+    patch_type = patch.media_type(call)
     patch.check_options(call, patch_type)
     if patch_type == patch.APPLY:
         config = await patch.read_configuration(call, API_VERSION, "Scale", opts.validation)
@@ -101,7 +103,8 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
         given = meta.name(wanted)
         if given and given != meta.name(old):
             raise status.bad_request(f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})")
-        version, uid = meta.resource_version(wanted), meta.uid(wanted)
+        version = meta.resource_version(wanted)
+        uid = meta.uid(wanted)
         if version and version != meta.resource_version(old):
             raise status.conflict(call.resource.kind.group_resource, meta.name(old))
         if uid and uid != meta.uid(old):

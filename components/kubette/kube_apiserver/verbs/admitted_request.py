@@ -67,7 +67,8 @@ class AdmittedRequest:
         return self.operation is Operation.create and kind.has_status() and not kind.is_custom
 
     async def taken(self, changed: Object, version: Version, before: Object | None = None) -> Object:
-        resource, kind = self._resource_of(version), version.kind
+        resource = self._resource_of(version)
+        kind = version.kind
         schema = resource.schema if self.body_kind is None else self.call.core.resources.schemas.for_gvk(*kind)
         changed["apiVersion"], changed["kind"] = kind.api_version, kind.kind
         if changed.get("metadata") is None and self.operation is not Operation.connect:

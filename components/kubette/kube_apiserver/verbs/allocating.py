@@ -12,7 +12,8 @@ from kubette.kube_apiserver.storage.store import Remove, Update
 
 def around(call: Call, write: Callable[[], Awaitable[Record]], dry_run: bool) -> Awaitable[Record]:
     """`write` prepares an object and stores it."""
-    stored, allocators = call.resource.stored, call.core.allocators
+    stored = call.resource.stored
+    allocators = call.core.allocators
     if allocators is None or (stored.group, stored.resource) != ("", "services"):
         return write()
 

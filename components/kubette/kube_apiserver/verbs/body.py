@@ -69,13 +69,15 @@ def _summary(raw: bytes) -> str:
     """The beginning of a body, as upstream shows one that it cannot read: as text if it might be JSON."""
     if not raw:
         return "<empty>"
-    begin, more = raw[:SHOWN_BYTES_MAX], " ..." if len(raw) > SHOWN_BYTES_MAX else ""
+    begin = raw[:SHOWN_BYTES_MAX]
+    more = " ..." if len(raw) > SHOWN_BYTES_MAX else ""
     return (begin.decode("utf-8", "replace") if raw.startswith(b"{") else begin.hex()) + more
 
 
 def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
     """The object must be what the path says; what it does not say is filled in. Raises BadRequest."""
-    given_version, given_kind = obj.get("apiVersion") or api_version, obj.get("kind") or kind
+    given_version = obj.get("apiVersion") or api_version
+    given_kind = obj.get("kind") or kind
     if (given_version, given_kind) != (api_version, kind):
         raise status.bad_request(_cannot(kind, given_kind, given_version, _why_not(call, given_version, given_kind, kind)))
     obj["apiVersion"], obj["kind"] = api_version, kind
@@ -107,7 +109,8 @@ def conform(
 
     `raw` is the JSON text of the object, which gives the order of the report.
     """
-    kind, version = str(obj["kind"]), str(obj["apiVersion"])
+    kind = str(obj["kind"])
+    version = str(obj["apiVersion"])
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
     check_depth(call, obj)
     check_containers(call, obj)
@@ -183,9 +186,11 @@ def _may_be_deep(document: Any) -> bool:
 
 
 def _depth(value: Any) -> int:
-    depth, level = 0, [value]
+    depth = 0
+    level = [value]
     while level := [one for one in level if type(one) in (dict, list)]:
-        depth, level = depth + 1, [inner for one in level for inner in (one.values() if type(one) is dict else one)]
+        depth = depth + 1
+        level = [inner for one in level for inner in (one.values() if type(one) is dict else one)]
     return depth
 
 

@@ -105,7 +105,8 @@ def parse_options(given: Object) -> DeleteOptions:
     """Raises Invalid."""
     preconditions = given.get("preconditions") or {}
     dry_run = given.get("dryRun") or []
-    policy, orphan = given.get("propagationPolicy"), given.get("orphanDependents")
+    policy = given.get("propagationPolicy")
+    orphan = given.get("orphanDependents")
     errors = []
     if any(value != "All" for value in dry_run):
         errors.append(field_errors.not_supported("dryRun", dry_run, ("All",)))
@@ -147,7 +148,9 @@ async def handle(call: Call) -> Answer:
 
 async def _erase(call: Call, opts: DeleteOptions) -> Answer:
     """Remove an object that nobody can read, for instance because its key is lost: without preconditions, finalizers and admission (KEP-3926)."""
-    store, info, kind = call.resource.store, call.info, call.resource.kind
+    store = call.resource.store
+    info = call.info
+    kind = call.resource.kind
     assert store is not None
     attrs = AuthzAttributes(call.user, ERASE, kind.group, kind.version, kind.resource, "", info.namespace, info.name)
     decision = await call.core.authorizer.authorize(attrs)
@@ -229,7 +232,8 @@ def graceful_period(call: Call, old: Object, opts: DeleteOptions) -> int:
     """Seconds until the object may go; 0 for everything but pods that run somewhere."""
     if not call.resource.stored.graceful:
         return 0
-    spec, current = old.get("spec") or {}, old["metadata"].get("deletionGracePeriodSeconds")
+    spec = old.get("spec") or {}
+    current = old["metadata"].get("deletionGracePeriodSeconds")
     if meta.is_being_deleted(old) and opts.grace_s is None:
         return int(current or 0)
     grace = opts.grace_s if opts.grace_s is not None else int(spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_S))
@@ -248,9 +252,11 @@ def planned_finalizers(call: Call, old: Object, opts: DeleteOptions) -> list[str
     orphan = meta.ORPHAN_DEPENDENTS in found
     foreground = meta.DELETE_DEPENDENTS in found
     if opts.orphan_dependents is not None:
-        orphan, foreground = opts.orphan_dependents, False
+        orphan = opts.orphan_dependents
+        foreground = False
     elif opts.policy:
-        orphan, foreground = opts.policy == "Orphan", opts.policy == "Foreground"
+        orphan = opts.policy == "Orphan"
+        foreground = opts.policy == "Foreground"
     elif not (orphan or foreground) and (call.resource.stored.group, call.resource.stored.kind) in ORPHANING:
         orphan = True
     kept = [one for one in found if one not in (meta.ORPHAN_DEPENDENTS, meta.DELETE_DEPENDENTS)]

@@ -4,7 +4,8 @@ from kubette.api.kinds import Kind
 from kubette.apimachinery import status
 from kubette.apimachinery.selectors import FieldSelector
 
-NAME, NAMESPACE = "metadata.name", "metadata.namespace"
+NAME = "metadata.name"
+NAMESPACE = "metadata.namespace"
 
 
 def stored(fields: FieldSelector, kind: Kind, own: tuple[str, ...]) -> FieldSelector:

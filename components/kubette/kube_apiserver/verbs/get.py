@@ -9,7 +9,8 @@ from kubette.kube_apiserver.verbs import options, render
 
 
 async def handle(call: Call) -> Answer:
-    store, info = call.resource.store, call.info
+    store = call.resource.store
+    info = call.info
     assert store is not None
     given = call.query.get("resourceVersion", "")
     if not given:

@@ -64,7 +64,10 @@ class Page:
     """What a list answers."""
 
     def __init__(self, records: list[Record], revision: int, next_start: str = "", remaining: int | None = None) -> None:
-        self.records, self.revision, self.next_start, self.remaining = records, revision, next_start, remaining
+        self.records = records
+        self.revision = revision
+        self.next_start = next_start
+        self.remaining = remaining
 
     def metadata(self) -> dict[str, object]:
         out: dict[str, object] = {"resourceVersion": str(self.revision)}
@@ -101,7 +104,8 @@ async def select(call: Call, opts: options.ListOptions) -> Page:
 
 async def _cached(call: Call, store: Store, selection: Selection, start: str, limit: int) -> Page:
     """A page of the cache as it is now. Records and revision are taken before the first await: the page is one moment's."""
-    items, revision = store.cacher.items, store.cacher.revision
+    items = store.cacher.items
+    revision = store.cacher.revision
     names: Sequence[str]
     if selection.name is not None and (selection.namespace or not store.kind.namespaced):
         key = keys.relative_key(store.kind, selection.namespace, selection.name)

@@ -13,7 +13,8 @@ from kubette.kube_apiserver.request_info import is_true
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = 128
-EXACT, NOT_OLDER_THAN = "Exact", "NotOlderThan"
+EXACT = "Exact"
+NOT_OLDER_THAN = "NotOlderThan"
 CONTINUE_VERSION = "meta.k8s.io/v1"
 _DIGITS_MAX = 100  # Python refuses to read thousands
 

@@ -20,7 +20,8 @@ Object = dict[str, Any]
 
 def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
     """The other versions in which somebody manages fields."""
-    kind, codec = call.resource.kind, call.resource.codec
+    kind = call.resource.kind
+    codec = call.resource.codec
     if codec is not None and not codec.has_webhook:
         return
     for api_version in sorted({entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}):
@@ -34,7 +35,8 @@ async def take_changed(call: Call, old: Object, new: Object, force: bool) -> Non
     """Managers of other versions lose what `new` changes. Without `force` that is a Conflict. Raises ApiError."""
     ignored = call.resource.strategy.reset_fields(call.info.subresource)
     for other in _managed_in(call, new):
-        before, after = await call.resource.convert(old, other.kind), await call.resource.convert(new, other.kind)
+        before = await call.resource.convert(old, other.kind)
+        after = await call.resource.convert(new, other.kind)
         apply.take_in_version(new, other.kind.api_version, typed.compare(before, after, other.schema or ANY), force, ignored)
 
 

@@ -85,7 +85,8 @@ class Change:
 
 async def read(call: Call, field_validation: str) -> Change:
     """The request's patch. Raises UnsupportedMediaType and BadRequest."""
-    patch_type, raw = media_type(call), await bodies.read(call.request)
+    patch_type = media_type(call)
+    raw = await bodies.read(call.request)
     call.trail.patched(raw, patch_type)
     prefix = "" if patch_type == STRATEGIC else "error decoding patch: "
     try:
@@ -117,7 +118,8 @@ def media_type(call: Call) -> str:
 
 async def handle(call: Call, subresource: str = "") -> Answer:
     """Also PATCH of subresources that are the object itself."""
-    kind, patch_type = call.resource.kind, media_type(call)
+    kind = call.resource.kind
+    patch_type = media_type(call)
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
     check_options(call, patch_type)
     if patch_type == APPLY:
@@ -185,7 +187,8 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
 
 async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> Answer:
     """Server-side apply: the object is created if it does not exist."""
-    kind, schema = call.resource.kind, call.resource.schema or ANY
+    kind = call.resource.kind
+    schema = call.resource.schema or ANY
     config = await read_configuration(call, kind.api_version, kind.kind, opts.validation)
     apply.check(config, schema)
     config = validation.overflowed(config, schema)

@@ -29,7 +29,8 @@ def dry_record(store: Store, obj: Object) -> Record:
 
 async def _measured(call: Call, work: Awaitable[Record]) -> Record:
     """For the audit: how long the storage took, less the time for which it asked what to write."""
-    clock, before = call.core.clock, call.trail.preparing_s
+    clock = call.core.clock
+    before = call.trail.preparing_s
     began = clock.monotonic()
     record = await work
     call.trail.took("etcd", clock.monotonic() - began - (call.trail.preparing_s - before))
@@ -40,7 +41,8 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
     """Raises AlreadyExists."""
     store = call.resource.store
     assert store is not None
-    namespace, name = meta.namespace(obj), meta.name(obj)
+    namespace = meta.namespace(obj)
+    name = meta.name(obj)
     if call.resource.codec is not None:
         _check_defined(call, name)
         obj = await call.resource.codec.to_storage(obj)
@@ -77,7 +79,8 @@ def update(call: Call, change: Update, dry_run: bool, create: bool = False) -> A
 
 
 async def _update(call: Call, change: Update, dry_run: bool, create: bool) -> Record:
-    store, info = call.resource.store, call.info
+    store = call.resource.store
+    info = call.info
     assert store is not None
     if call.reservation is not None:
         change = allocating.accounted(call.reservation, change)

@@ -25,7 +25,8 @@ def partial_metadata(obj: Object, api_version: str) -> Object:
 
 def table(call: Call, records: Sequence[Record], metadata: Object, with_columns: bool = True) -> Object:
     """meta.k8s.io's Table: what `kubectl get` prints."""
-    resource, wanted = call.resource, call.query.get("includeObject", "Metadata")
+    resource = call.resource
+    wanted = call.query.get("includeObject", "Metadata")
     stored = [found.object() for found in records]
     columns, rows = resource.strategy.table(stored, call.core.clock.wall())
     version = f"meta.k8s.io/{call.form.version}"
@@ -68,7 +69,9 @@ def named(call: Call) -> tuple[str, str]:
 
 def _items(call: Call, records: Sequence[Record]) -> list[bytes]:
     """The objects as they stand in a list. Each form is made once and kept with the record."""
-    resource, form, names = call.resource, call.form, named(call)
+    resource = call.resource
+    form = call.form
+    names = named(call)
     if not form.transform and not form.is_protobuf:
         return [resource.encoded(found) for found in records]
 

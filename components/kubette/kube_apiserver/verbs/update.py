@@ -14,7 +14,8 @@ Object = dict[str, Any]
 
 async def handle(call: Call, subresource: str = "") -> Answer:
     """Also PUT of `status` and other subresources that are the object itself."""
-    kind, info = call.resource.kind, call.info
+    kind = call.resource.kind
+    info = call.info
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "UpdateOptions")
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
     if not info.name:

@@ -25,7 +25,9 @@ _ONE_LINE = str.maketrans("\t\r\n", "   ")  # a watch sends an object a line
 
 def with_blanks(document: bytes, name: str) -> str:
     """A member of a JSON object as it is written there, if it has blanks outside its strings; else nothing. Also nothing for what is no JSON."""
-    found, at, text = "", 0, document.decode(errors="replace")
+    found = ""
+    at = 0
+    text = document.decode(errors="replace")
     try:
         while member := _MEMBER.match(text, at):
             _, at = json.JSONDecoder().raw_decode(text, member.end())

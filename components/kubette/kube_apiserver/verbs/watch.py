@@ -31,7 +31,8 @@ BOOKMARK_S = 60.0  # "about every minute" (API concepts)
 CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
 # A busy server lets changes collect for this long after each write to a watcher. Each is a system call, and wakes a client that competes for the core.
-COLLECT_S, BUSY_FROM_REQUESTS = 0.05, 16
+COLLECT_S = 0.05
+BUSY_FROM_REQUESTS = 16
 
 
 class Sink(Protocol):
@@ -53,13 +54,15 @@ async def _patience(connection: web.RequestHandler) -> AsyncIterator[None]:
 
 
 def _pieces(frames: Iterable[bytes]) -> Iterator[bytes]:
-    piece, size = [], 0
+    piece = []
+    size = 0
     for frame in frames:
         piece.append(frame)
         size += len(frame)
         if size >= CHUNK_BYTES:
             yield b"".join(piece)
-            piece, size = [], 0
+            piece = []
+            size = 0
     if piece:
         yield b"".join(piece)
 
@@ -68,7 +71,8 @@ class _Chunks:
     """Frames one after another in a chunked response."""
 
     def __init__(self, request: web.BaseRequest) -> None:
-        self._writer, self._connection = cast(StreamWriter, request.writer), request.protocol
+        self._writer = cast(StreamWriter, request.writer)
+        self._connection = request.protocol
 
     async def send(self, frames: Iterable[bytes]) -> None:
         for piece in _pieces(frames):
@@ -82,7 +86,9 @@ class _Messages:
     """Frames as WebSocket messages: text, or binary for Protobuf."""
 
     def __init__(self, request: web.BaseRequest, socket: web.WebSocketResponse, is_protobuf: bool) -> None:
-        self._connection, self._socket, self._is_protobuf = request.protocol, socket, is_protobuf
+        self._connection = request.protocol
+        self._socket = socket
+        self._is_protobuf = is_protobuf
 
     async def send(self, frames: Iterable[bytes]) -> None:
         async with _patience(self._connection):
@@ -127,7 +133,10 @@ class Watcher:
     """One watch from its beginning to its end."""
 
     def __init__(self, call: Call, cacher: Cacher, selection: Selection, opts: options.ListOptions) -> None:
-        self._call, self._cacher, self._selection, self._opts = call, cacher, selection, opts
+        self._call = call
+        self._cacher = cacher
+        self._selection = selection
+        self._opts = opts
         # Watchers that see the same events in the same form share the encoded frames.
         form = call.form
         shares = form.transform in ("", "PartialObjectMetadata")
@@ -159,7 +168,8 @@ class Watcher:
         return minimum * (1.0 + self._call.core.rng.random())
 
     async def _run(self, sink: Sink, deadline: float) -> None:
-        cacher, loop = self._cacher, asyncio.get_running_loop()
+        cacher = self._cacher
+        loop = asyncio.get_running_loop()
         incarnation = cacher.incarnation  # a reset from here on makes `since` raise
         position = await self._begin(sink)
         next_bookmark = loop.time() + BOOKMARK_S
@@ -190,7 +200,9 @@ class Watcher:
 
     async def _begin(self, sink: Sink) -> int:
         """Send the initial state if there is to be one; answers where the changes begin."""
-        opts, cacher, core = self._opts, self._cacher, self._call.core
+        opts = self._opts
+        cacher = self._cacher
+        core = self._call.core
         revision = options.resource_version(opts.resource_version)
         wants_state = opts.send_initial_events if opts.send_initial_events is not None else opts.resource_version in ("", "0")
         if revision > cacher.revision:
@@ -215,7 +227,8 @@ class Watcher:
             records = [found] if found is not None else []
         else:
             records = [cacher.items[key] for key in cacher.select(self._selection.namespace)]
-        position, seen = cacher.end, cacher.revision
+        position = cacher.end
+        seen = cacher.revision
         frames: list[bytes] = []
         size = 0
         for found in await self._call.resource.read(records):
@@ -225,7 +238,8 @@ class Watcher:
             size += len(frames[-1])
             if size >= CHUNK_BYTES:
                 await sink.send(frames)
-                frames, size = [], 0
+                frames = []
+                size = 0
         if opts.send_initial_events and opts.bookmarks:
             frames.append(self._bookmark(seen, initial_events_end=True))
         if frames:

@@ -26,7 +26,8 @@ def attributes(
     call: Call, operation: Operation, obj: Object | None, old: Object | None, dry_run: bool, options: Object | None = None, name: str = ""
 ) -> AdmissionAttributes:
     """What admission is told; the object is in the stored version."""
-    stored, info = call.resource.stored, call.info
+    stored = call.resource.stored
+    info = call.info
     attrs = AdmissionAttributes(
         operation,
         stored.group,
@@ -165,7 +166,8 @@ def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[
 
 
 async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Object:
-    resource, core = call.resource, call.core
+    resource = call.resource
+    core = call.core
     strategy = resource.strategy
     metadata = meta.metadata(obj)
     metadata["uid"], metadata["creationTimestamp"] = core.new_uid(), core.now()
@@ -190,7 +192,8 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
     """Preconditions an update carries in itself: name, uid, resourceVersion. Fills in what only the server knows."""
     resource = call.resource
     group_resource = resource.kind.group_resource
-    metadata, old_metadata = meta.metadata(obj), meta.metadata(old)
+    metadata = meta.metadata(obj)
+    old_metadata = meta.metadata(old)
     name = old_metadata["name"]
     version = metadata.get("resourceVersion")
     if not version:

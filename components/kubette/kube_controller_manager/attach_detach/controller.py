@@ -84,7 +84,8 @@ class AttachDetachController:
         node = self._nodes.get(name)
         if node is None:
             return
-        old, now = objects.status(node).get("volumesAttached") or [], plan.reported(attachments, self._volumes.get)
+        old = objects.status(node).get("volumesAttached") or []
+        now = plan.reported(attachments, self._volumes.get)
         if {entry["name"] for entry in old} == {entry["name"] for entry in now.values()}:
             return
         entries = sorted(now.values(), key=lambda entry: str(entry["name"]))

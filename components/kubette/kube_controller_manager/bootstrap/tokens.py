@@ -41,7 +41,8 @@ def expires_at(secret: Object) -> float | None:
 
 def signing_token(secret: Object, now: float) -> tuple[str, str] | None:
     """(id, secret) of a token that may sign cluster-info."""
-    token_id, token_secret = field(secret, "token-id"), field(secret, "token-secret")
+    token_id = field(secret, "token-id")
+    token_secret = field(secret, "token-secret")
     if not _ID.fullmatch(token_id) or not _SECRET.fullmatch(token_secret) or meta.name(secret) != f"bootstrap-token-{token_id}":
         return None
     expires = expires_at(secret)

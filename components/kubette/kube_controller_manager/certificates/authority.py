@@ -42,7 +42,8 @@ class Authority:
     """A CA certificate and its key, read again for each signature: a rotated CA needs no restart."""
 
     def __init__(self, cert_file: str, key_file: str) -> None:
-        self._cert_file, self._key_file = Path(cert_file), Path(key_file)
+        self._cert_file = Path(cert_file)
+        self._key_file = Path(key_file)
 
     def sign(self, pem: bytes, usages: list[str], duration_s: float, now: float) -> bytes:
         """The certificate in PEM. Raises RequestError for a usage that does not exist."""

@@ -19,7 +19,8 @@ KUBELET_SERVING = "kubernetes.io/kubelet-serving"
 LEGACY_UNKNOWN = "kubernetes.io/legacy-unknown"
 SIGNERS = (KUBELET_SERVING, KUBE_APISERVER_CLIENT, KUBE_APISERVER_CLIENT_KUBELET, LEGACY_UNKNOWN)
 
-_NODE_PREFIX, _NODES_GROUP = "system:node:", "system:nodes"
+_NODE_PREFIX = "system:node:"
+_NODES_GROUP = "system:nodes"
 
 
 class RequestError(ValueError):

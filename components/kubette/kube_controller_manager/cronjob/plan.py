@@ -98,12 +98,14 @@ def due(cron_job: Object, now: float) -> Due:
     period_s = _period_s(spec(cron_job)["schedule"])
     if period_s is not None:
         return _due_every(period_s, earliest, now)
-    at, missed = None, 0
+    at = None
+    missed = 0
     for moment in _times(spec(cron_job)["schedule"], datetime.datetime.fromtimestamp(earliest, zone)):
         stamp = moment.timestamp()
         if stamp > now:
             return Due(at, missed, stamp)
-        at, missed = stamp, missed + 1
+        at = stamp
+        missed = missed + 1
         if missed > MISSED_STARTS_MAX:
             return Due(_latest(cron_job, zone, now) or at, missed, _next(cron_job, zone, now))
     return Due(at, missed, None)

@@ -40,7 +40,8 @@ def _tolerated(taint: Object, found: list[Object]) -> bool:
 
 
 def _matches_term(term: Object, node: Object) -> bool:
-    expressions, fields = term.get("matchExpressions") or [], term.get("matchFields") or []
+    expressions = term.get("matchExpressions") or []
+    fields = term.get("matchFields") or []
     if not expressions and not fields:
         return False  # an empty term matches nothing
     labels = meta.labels(node)

@@ -10,7 +10,9 @@ from kubette.kube_controller_manager.objects import spec, status
 
 Object = dict[str, Any]
 
-AVAILABLE, PROGRESSING, REPLICA_FAILURE = "Available", "Progressing", "ReplicaFailure"
+AVAILABLE = "Available"
+PROGRESSING = "Progressing"
+REPLICA_FAILURE = "ReplicaFailure"
 
 NEW_REPLICA_SET_CREATED = "NewReplicaSetCreated"
 FAILED_CREATE = "ReplicaSetCreateError"
@@ -18,7 +20,8 @@ FOUND_NEW_REPLICA_SET = "FoundNewReplicaSet"
 NEW_REPLICA_SET_AVAILABLE = "NewReplicaSetAvailable"
 REPLICA_SET_UPDATED = "ReplicaSetUpdated"
 TIMED_OUT = "ProgressDeadlineExceeded"
-PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
+PAUSED = "DeploymentPaused"
+RESUMED = "DeploymentResumed"
 
 NO_DEADLINE = 2**31 - 1
 

@@ -111,7 +111,8 @@ class DeploymentController:
         rs = decided.create
         assert rs is not None
         assert decided.status is not None
-        name, now = meta.name(rs), self._clock.wall()
+        name = meta.name(rs)
+        now = self._clock.wall()
         try:
             await self._client.create(resources.REPLICASETS, meta.namespace(rs), rs)
         except status.ApiError as error:

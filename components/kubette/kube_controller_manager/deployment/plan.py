@@ -41,7 +41,8 @@ class Plan:
 
 def plan_deployment(deployment: Object, sets: Sequence[Object], owned_pods: Sequence[Object], now: float) -> Plan:
     """`sets` are the ReplicaSets the Deployment owns, `owned_pods` their pods."""
-    new, plan = find_new(deployment, sets), Plan()
+    new = find_new(deployment, sets)
+    plan = Plan()
     old = find_old(new, sets)
     if meta.is_being_deleted(deployment):
         plan.status = _counts_only(deployment, new, sets, now)

@@ -38,7 +38,8 @@ def still_disrupted(budget: Object, members: Sequence[Object], now: float) -> tu
     """Evictions granted whose pods are not yet going, and when the first of them is forgotten."""
     known: Mapping[str, str] = status(budget).get("disruptedPods") or {}
     by_name = {meta.name(p): p for p in members}
-    found, recheck = {}, None
+    found = {}
+    recheck = None
     for name, stamp in known.items():
         pod = by_name.get(name)
         if pod is None or meta.is_being_deleted(pod):

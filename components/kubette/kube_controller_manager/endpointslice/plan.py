@@ -37,7 +37,8 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
     addresses = [ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version]
     if not addresses:
         return None
-    serving, terminating = pods.is_ready(pod), meta.is_being_deleted(pod)
+    serving = pods.is_ready(pod)
+    terminating = meta.is_being_deleted(pod)
     publish = bool(spec(service).get("publishNotReadyAddresses"))
     found: Object = {
         "addresses": addresses[:1],
@@ -98,7 +99,8 @@ def plan_slices(
 ) -> Changes:
     """`existing` are the service's slices that we manage. `zone_hints` maps addresses to zones, as `topology.allocate` does."""
     plan = Changes()
-    wanted_labels, moment = labels(service), service_pods.trigger_time(service, members)
+    wanted_labels = labels(service)
+    moment = service_pods.trigger_time(service, members)
     types = address_types(service)
     existing = [one for one in existing if not meta.is_being_deleted(one)]
     # Those of an earlier service of this name are replaced, because the garbage collector is about to delete them.
@@ -181,7 +183,8 @@ def _fill(
     contents: dict[str, list[Object]] = {}
     changed: set[str] = set()
     for one in slices:
-        name, kept = meta.name(one), []
+        name = meta.name(one)
+        kept = []
         for old in one.get("endpoints") or ():
             new = missing.pop(_identity(old), None)
             if new is None:
@@ -212,7 +215,8 @@ def _fill(
         elif name in changed:
             plan.update.append(_updated(one, contents[name], wanted_labels, moment))
     while new_ones:
-        chunk, new_ones = new_ones[:per_slice_max], new_ones[per_slice_max:]
+        chunk = new_ones[:per_slice_max]
+        new_ones = new_ones[per_slice_max:]
         plan.create.append(_new_slice(service, address_type, chunk, ports, wanted_labels, moment))
 
 

@@ -18,7 +18,8 @@ class EndpointSliceMirroringController:
         client = context.client_of("endpointslicemirroring-controller")
         self._recorder = context.recorder("endpoint-slice-mirroring-controller", client)
         self._per_subset_max = options.mirroring_max_endpoints_per_subset
-        self._services, self._endpoints = context.informer(resources.SERVICES), context.informer(resources.ENDPOINTS)
+        self._services = context.informer(resources.SERVICES)
+        self._endpoints = context.informer(resources.ENDPOINTS)
         self._slices = ManagedSlices(context, client, plan.MANAGER)
         caches = (self._services, self._endpoints, self._slices.cache)
         self._controller = context.controller("endpoint_slice_mirroring", self.reconcile, caches, options.mirroring_concurrent_service_endpoint_syncs)

@@ -71,7 +71,8 @@ def normalize(hpa_spec: Object, history: History, current: int, desired: int, no
 
 def _remember(history: History, desired: int, now: float, window_up: float, window_down: float) -> tuple[int, int]:
     """Record a recommendation. Return the lowest one within the scale-up window and the highest one within the scale-down window."""
-    least, most = desired, desired
+    least = desired
+    most = desired
     keep = max(window_up, window_down)
     history.recommended = [(at, count) for at, count in history.recommended if at > now - keep]
     for at, count in history.recommended:

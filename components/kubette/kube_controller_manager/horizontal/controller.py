@@ -34,7 +34,8 @@ class Failed(Exception):
 
     def __init__(self, reason: str, cause: str, said: str) -> None:
         super().__init__(said)
-        self.reason, self.cause = reason, cause
+        self.reason = reason
+        self.cause = cause
 
 
 class HorizontalController:
@@ -96,8 +97,11 @@ class _Round:
     """One look at one autoscaler."""
 
     def __init__(self, controller: HorizontalController, autoscaler: Object) -> None:
-        self._of, self._autoscaler, self._spec = controller, autoscaler, autoscaler["spec"]
-        self._namespace, self._key = meta.namespace(autoscaler), meta.key(autoscaler)
+        self._of = controller
+        self._autoscaler = autoscaler
+        self._spec = autoscaler["spec"]
+        self._namespace = meta.namespace(autoscaler)
+        self._key = meta.key(autoscaler)
         self._now = controller.clock.wall()
         self._conditions: list[Object] = list(objects.status(autoscaler).get("conditions") or ())
         self._current_metrics: list[Object | None] = []
@@ -105,7 +109,8 @@ class _Round:
         self._pods: list[Object] = []
 
     async def run(self) -> None:
-        of, reference = self._of, self._spec["scaleTargetRef"]
+        of = self._of
+        reference = self._spec["scaleTargetRef"]
         try:
             resource = await of.resource_of(reference.get("apiVersion") or "v1", reference["kind"])
             scale = await of.client.get(resource, self._namespace, reference["name"], "scale")
@@ -118,14 +123,18 @@ class _Round:
         current = int(objects.spec(scale).get("replicas") or 0)
         # The count that is found counts as the first recommendation, so that nothing shrinks before one window has passed.
         of.histories.setdefault(self._key, behavior.History(recommended=[(self._now, current)]))
-        desired, why = current, ""
-        low, high = self._spec.get("minReplicas", 1), self._spec["maxReplicas"]
+        desired = current
+        why = ""
+        low = self._spec.get("minReplicas", 1)
+        high = self._spec["maxReplicas"]
         if current == 0 and low != 0:
             self._set("ScalingActive", "False", "ScalingDisabled", "scaling is disabled since the replica count of the target is zero")
         elif current > high:
-            desired, why = high, "Current number of replicas above Spec.MaxReplicas"
+            desired = high
+            why = "Current number of replicas above Spec.MaxReplicas"
         elif current < low:
-            desired, why = low, "Current number of replicas below Spec.MinReplicas"
+            desired = low
+            why = "Current number of replicas below Spec.MinReplicas"
         else:
             try:
                 desired, why = await self._desired(scale, current)
@@ -167,7 +176,9 @@ class _Round:
     async def _desired(self, scale: Object, current: int) -> tuple[int, str]:
         """After all metrics, windows and policies. Raises Failed when no metric can be had, or one is missing that might forbid to shrink."""
         self._find_pods(scale)
-        best, because, failures = -1, "", []
+        best = -1
+        because = ""
+        failures = []
         for metric in self._spec.get("metrics") or ():
             try:
                 proposal, name, shown = await self._propose(metric, current, scale)
@@ -178,7 +189,8 @@ class _Round:
                 continue
             self._current_metrics.append(shown)
             if proposal.replicas > best:
-                best, because = proposal.replicas, name
+                best = proposal.replicas
+                because = name
         count = len(self._spec.get("metrics") or ())
         if failures and (best < 0 or best < current):
             first = failures[0]
@@ -248,7 +260,9 @@ class _Round:
         return settings
 
     async def _by_resource(self, kind: str, source: Object, current: int) -> tuple[Proposal, str, Object]:
-        name, container, target = source["name"], source.get("container", ""), source["target"]
+        name = source["name"]
+        container = source.get("container", "")
+        target = source["target"]
         values = await self._of.metrics.of_pods(self._namespace, self._selector, name, container)
         prefix = f"{name} container resource" if kind == "ContainerResource" else f"{name} resource"
         shown: Object = {"name": name, **({"container": container} if container else {})}

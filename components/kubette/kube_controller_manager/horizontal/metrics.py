@@ -13,8 +13,10 @@ from kubette.kube_controller_manager.objects import spec
 Object = dict[str, Any]
 
 _RESOURCES = "metrics.k8s.io"
-_CUSTOM, _CUSTOM_VERSION = "custom.metrics.k8s.io", "v1beta2"
-_EXTERNAL, _EXTERNAL_VERSION = "external.metrics.k8s.io", "v1beta1"
+_CUSTOM = "custom.metrics.k8s.io"
+_CUSTOM_VERSION = "v1beta2"
+_EXTERNAL = "external.metrics.k8s.io"
+_EXTERNAL_VERSION = "v1beta1"
 
 
 class Metrics:

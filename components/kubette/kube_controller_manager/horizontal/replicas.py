@@ -81,7 +81,8 @@ class Proposal:
 def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings) -> Groups:
     found = Groups()
     for pod in pods:
-        name, phase = meta.name(pod), status(pod).get("phase")
+        name = meta.name(pod)
+        phase = status(pod).get("phase")
         if meta.is_being_deleted(pod) or phase == "Failed":
             found.ignored.add(name)
         elif phase == "Pending":
@@ -97,7 +98,8 @@ def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, se
 
 def _starts(pod: Object, value: Value, settings: Settings) -> bool:
     """CPU while a program starts says nothing about its load."""
-    condition, started = meta.condition(pod, "Ready"), status(pod).get("startTime")
+    condition = meta.condition(pod, "Ready")
+    started = status(pod).get("startTime")
     if condition is None or started is None:
         return True
     began = timestamps.parse_time(started)

@@ -7,7 +7,10 @@ from kubette.kube_controller_manager.objects import spec, status
 
 Object = dict[str, Any]
 
-FAIL_JOB, IGNORE, COUNT, FAIL_INDEX = "FailJob", "Ignore", "Count", "FailIndex"
+FAIL_JOB = "FailJob"
+IGNORE = "Ignore"
+COUNT = "Count"
+FAIL_INDEX = "FailIndex"
 
 
 def _matches_exit_code(rule: Object, pod: Object) -> tuple[str, int] | None:

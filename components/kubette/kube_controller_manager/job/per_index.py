@@ -48,7 +48,8 @@ def next_counts(job: Object, replaced: Object | None) -> tuple[int, int]:
     """(failures, ignored failures) for the annotations of the next pod of an index."""
     if replaced is None:
         return 0, 0
-    counted, ignored = _number(replaced, FAILURES), _number(replaced, IGNORED_FAILURES)
+    counted = _number(replaced, FAILURES)
+    ignored = _number(replaced, IGNORED_FAILURES)
     return (counted, ignored + 1) if failure_policy.action(job, replaced) == failure_policy.IGNORE else (counted + 1, ignored)
 
 

@@ -21,9 +21,11 @@ log = logs.logger(__name__)
 
 class LegacyTokenCleaner:
     def __init__(self, context: Context) -> None:
-        self._client, self._clock = context.client_of("legacy-service-account-token-cleaner"), context.clock
+        self._client = context.client_of("legacy-service-account-token-cleaner")
+        self._clock = context.clock
         self._period_s = context.options.legacy_service_account_token_clean_up_period
-        self._accounts, self._pods = context.informer(resources.SERVICEACCOUNTS), context.informer(resources.PODS)
+        self._accounts = context.informer(resources.SERVICEACCOUNTS)
+        self._pods = context.informer(resources.PODS)
         self._secrets = context.informer(resources.SECRETS, field_selector=f"type={plan.TYPE}")
 
     async def run(self) -> None:
@@ -57,7 +59,8 @@ class LegacyTokenCleaner:
         return account if is_same else None
 
     async def _carry_out(self, step: plan.Step, secret: Object, today: str) -> None:
-        namespace, name = meta.namespace(secret), meta.name(secret)
+        namespace = meta.namespace(secret)
+        name = meta.name(secret)
         log.info("Cleaning up an automatic service account token", step=str(step), secret=meta.key(secret))
         try:
             if step is plan.Step.DELETE:

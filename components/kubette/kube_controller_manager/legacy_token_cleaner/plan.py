@@ -40,7 +40,8 @@ def step(secret: Object, account: Object | None, mounted: Collection[str], now: 
     created = timestamps.parse_time(meta.creation_timestamp(secret))
     if secret.get("type") != TYPE or meta.is_being_deleted(secret) or created >= now - period_s:
         return Step.KEEP
-    oldest, last_used = day(now - period_s), meta.labels(secret).get(LAST_USED)
+    oldest = day(now - period_s)
+    last_used = meta.labels(secret).get(LAST_USED)
     if last_used is not None and (time_of(last_used) is None or last_used >= oldest):
         return Step.KEEP
     name = meta.name(secret)

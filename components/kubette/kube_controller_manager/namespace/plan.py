@@ -47,7 +47,8 @@ def _listed(pairs: Mapping[str, Any], joint: str, ending: str = "") -> str:
 
 def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
     """Per condition: its type, the reason and text of trouble (empty for none), the reason and text of none."""
-    failed, errors = remains.discovery_failed, remains.errors
+    failed = remains.discovery_failed
+    errors = remains.errors
     incomplete = f"unable to retrieve the complete list of server APIs: {_listed(failed, ': ')}"
     discovery = f"Discovery failed for some groups, {len(failed)} failing: {incomplete}" if failed else ""
     content = f"Failed to delete all resource types, {len(errors)} remaining: {', '.join(sorted(errors))}" if errors else ""

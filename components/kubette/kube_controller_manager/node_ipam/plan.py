@@ -21,7 +21,8 @@ class CIDRSet:
             raise CIDRError("Network mask is greater than the node mask size")  # no subnet would fit
         if mask_size - cluster.prefixlen > MASK_DIFFERENCE_MAX:
             raise CIDRError("New CIDR set failed; the node CIDR size is too big")
-        self.cluster, self.mask_size = cluster, mask_size
+        self.cluster = cluster
+        self.mask_size = mask_size
         self._count = 1 << (mask_size - cluster.prefixlen)
         self._used: set[int] = set()
         self._next = 0

@@ -155,7 +155,8 @@ class NodeLifecycleController:
 
     def _is_silent(self, node: Object) -> bool:
         """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone the same is said."""
-        health, options = self._observe(node), self._options
+        health = self._observe(node)
+        options = self._options
         graces = options.node_monitor_grace_period, options.node_startup_grace_period
         return plan.is_silent(node, health, *graces, self._round_began, self._skipped_s(health))
 

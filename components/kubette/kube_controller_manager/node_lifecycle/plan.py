@@ -11,7 +11,9 @@ from kubette.kube_controller_manager.objects import spec
 Object = dict[str, Any]
 
 PREFIX = "node.kubernetes.io/"
-NOT_READY, UNREACHABLE, UNSCHEDULABLE = PREFIX + "not-ready", PREFIX + "unreachable", PREFIX + "unschedulable"
+NOT_READY = PREFIX + "not-ready"
+UNREACHABLE = PREFIX + "unreachable"
+UNSCHEDULABLE = PREFIX + "unschedulable"
 
 # Which condition, with which status, means which NoSchedule taint.
 CONDITION_TAINTS = {

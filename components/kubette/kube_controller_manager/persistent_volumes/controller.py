@@ -18,7 +18,8 @@ Object = dict[str, Any]
 
 log = logs.logger(__name__)
 
-_CLAIM, _VOLUME = "claim:", "volume:"
+_CLAIM = "claim:"
+_VOLUME = "volume:"
 
 
 def by_claim(pod: Object) -> list[str]:

@@ -13,7 +13,8 @@ NAMESPACE = "default"
 IMAGE = "registry.k8s.io/build-image/debian-base:bookworm-v1.0.4"
 LOOK_AGAIN_S = 1.0
 ACTIVE_DEADLINE_S = 60
-RUNNING, DONE = "running", "done"
+RUNNING = "running"
+DONE = "done"
 
 _SCRUB = 'test -e /scrub && find /scrub -mindepth 1 -delete && test -z "$(ls -A /scrub)" || exit 1'
 

@@ -68,7 +68,8 @@ class PodGCController:
 
     async def _remove(self, removal: plan.Removal) -> None:
         pod = removal.pod
-        namespace, name = meta.namespace(pod), meta.name(pod)
+        namespace = meta.namespace(pod)
+        name = meta.name(pod)
         log.info("PodGC is force deleting Pod", pod=meta.key(pod), why=removal.why)
         self._deletions.inc(namespace, plan.METRIC_REASONS[removal.why])
         try:

@@ -26,7 +26,8 @@ class ReplicaSetController:
     def __init__(self, context: Context) -> None:
         self._client = context.client_of(self.account)
         control = pod_control.PodControl(self._client, context.recorder(self.account, self._client))
-        self._clock, self._features = context.clock, context.features
+        self._clock = context.clock
+        self._features = context.features
         self._expectations = expectations.Expectations()
         self._batches = PodBatches(control, self._expectations, self._clock)
         self._sets = context.informer(self.resource, {NAMESPACE: by_namespace})
@@ -76,7 +77,8 @@ class ReplicaSetController:
         if meta.is_being_deleted(new):
             # Going is as good as gone: it counts no longer, and a grace period may be long.
             self._pod_deleted(new)
-        old_key, key = self._owner_key(old), self._owner_key(new)
+        old_key = self._owner_key(old)
+        key = self._owner_key(new)
         for changed in {k for k in (old_key, key) if k is not None}:
             self._pods_changed(changed)
         if key is None and meta.controller_of(new) is None:

@@ -16,8 +16,10 @@ GRACE_S = 10.0  # until every API server knows that it takes no more addresses f
 
 class ServiceCIDRController:
     def __init__(self, context: Context) -> None:
-        self._client, self._clock = context.client_of("service-cidrs-controller"), context.clock
-        self._ranges, self._addresses = context.informer(resources.SERVICECIDRS), context.informer(resources.IPADDRESSES)
+        self._client = context.client_of("service-cidrs-controller")
+        self._clock = context.clock
+        self._ranges = context.informer(resources.SERVICECIDRS)
+        self._addresses = context.informer(resources.IPADDRESSES)
         self._controller = context.controller("ipaddresses", self.reconcile, (self._ranges, self._addresses))
         self._ranges.on_change(lambda _: self._look_at_all())
         self._addresses.on_change(lambda _: self._look_at_going())

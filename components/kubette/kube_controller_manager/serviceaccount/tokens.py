@@ -19,13 +19,15 @@ from kubette.kube_controller_manager.context import Context
 Object = dict[str, Any]
 
 TYPE = "kubernetes.io/service-account-token"
-ACCOUNT_NAME, ACCOUNT_UID = "kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"
+ACCOUNT_NAME = "kubernetes.io/service-account.name"
+ACCOUNT_UID = "kubernetes.io/service-account.uid"
 LEGACY_ISSUER = "kubernetes/serviceaccount"
 
 
 def claims(account: Object, secret: Object) -> Object:
     """Pure: what a token bound to nothing but its Secret says."""
-    namespace, name = meta.namespace(account), meta.name(account)
+    namespace = meta.namespace(account)
+    name = meta.name(account)
     prefix = "kubernetes.io/serviceaccount/"
     return {
         "iss": LEGACY_ISSUER,

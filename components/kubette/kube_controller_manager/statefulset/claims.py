@@ -11,7 +11,8 @@ from kubette.kube_controller_manager.statefulset import pods_of
 
 Object = dict[str, Any]
 
-_SET, _POD = ("apps/v1", "StatefulSet"), ("v1", "Pod")
+_SET = ("apps/v1", "StatefulSet")
+_POD = ("v1", "Pod")
 
 
 def goes(stateful_set: Object, when: str) -> bool:

@@ -91,7 +91,8 @@ class TaintEvictionController:
         return DONE
 
     async def _evict(self, pod: Object) -> None:
-        namespace, name = meta.namespace(pod), meta.name(pod)
+        namespace = meta.namespace(pod)
+        name = meta.name(pod)
         log.info("Deleting pod", pod=key_of(pod))
         condition = pod_conditions.disruption_target("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
         condition = pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)

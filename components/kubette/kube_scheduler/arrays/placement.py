@@ -58,7 +58,8 @@ def selected(pod: Object, table: Table) -> Array:
 
 
 def _matching(term: Object, table: Table) -> Array:
-    expressions, fields = term.get("matchExpressions"), term.get("matchFields") or ()
+    expressions = term.get("matchExpressions")
+    fields = term.get("matchFields") or ()
     mask = table.everywhere(bool(expressions or fields))
     if expressions:
         mask &= (

@@ -40,7 +40,8 @@ class ArrayProfile(Profile):
 
     def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
         table = self.table
-        cycle, left = Cycle(pod, snapshot, table), table.everywhere(nodes is snapshot.nodes)
+        cycle = Cycle(pod, snapshot, table)
+        left = table.everywhere(nodes is snapshot.nodes)
         if nodes is not snapshot.nodes:
             left[table.rows_of(nodes)] = True
         found: dict[str, Rejection] = {}
@@ -62,7 +63,8 @@ class ArrayProfile(Profile):
 
     def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
         """Without a list of the nodes that fit: to walk over thousands of them takes longer than all the arithmetic."""
-        table, fits = self.table, self.table.everywhere(True)
+        table = self.table
+        fits = self.table.everywhere(True)
         fits[[table.rows[name] for name in refused]] = False
         (rows,) = fits.nonzero()
         if not len(rows):

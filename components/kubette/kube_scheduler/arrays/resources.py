@@ -30,7 +30,8 @@ def filter_fit(plugin: NodeResourcesFit, cycle: Cycle) -> Refusals:
 
 def score_fit(plugin: NodeResourcesFit, cycle: Cycle, rows: Array) -> Array:
     pod, snapshot, table = cycle
-    total, weights = table.everywhere(0), table.everywhere(0)
+    total = table.everywhere(0)
+    weights = table.everywhere(0)
     for name, wanted, weight in plugin.pre_score(pod, snapshot, ()):
         have = table.allocatable(name)
         used = np.minimum(table.ranked(name) + wanted, have)
@@ -59,7 +60,8 @@ def _balance(state: Amounts, table: Table, rows: Array) -> Array:
     have = np.array([table.allocatable(name) for name in state])
     used = np.array([table.requested(name) + wanted for name, wanted in state.items()])
     has = have > 0
-    shares, count = np.minimum(used, have) / np.maximum(have, 1), has.sum(axis=0)
+    shares = np.minimum(used, have) / np.maximum(have, 1)
+    count = has.sum(axis=0)
     deviation = (shares.max(axis=0) - np.where(has, shares, 1.0).min(axis=0)) / 2 * (count == 2)
     if len(state) > 2:
         count = np.maximum(count, 1)

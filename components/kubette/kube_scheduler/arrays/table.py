@@ -50,7 +50,8 @@ class Table:
         self.rows: dict[str, int] = {}
         self.wishing: dict[Wishes, dict[NodeInfo, int]] = {}  # how many pods of each node have these wishes
         self._labelled: dict[tuple[str, str], dict[NodeInfo, int]] = {}  # and how many have this label
-        self._of_nodes, self._of_anything = _Changes(), _Changes()
+        self._of_nodes = _Changes()
+        self._of_anything = _Changes()
         self._columns: OrderedDict[Hashable, _Column] = OrderedDict()
 
     def node_set(self, node: NodeInfo) -> None:
@@ -63,7 +64,8 @@ class Table:
         """The last row moves into the gap."""
         for pod in node.pods.values():
             self.pod_counted(node, pod, -1)
-        row, last = self.rows.pop(node.name), self.nodes.pop()
+        row = self.rows.pop(node.name)
+        last = self.nodes.pop()
         if last is not node:
             self.rows[last.name] = row
             self.node_set(last)
@@ -90,7 +92,8 @@ class Table:
         """The same for answers that are no numbers: a code for each node, and the code of each answer."""
         column = self._column(question)
         if len(column.codes) > 2 * len(self.nodes):  # most are of nodes that are gone
-            column.codes, column.computed_at = {}, 0
+            column.codes = {}
+            column.computed_at = 0
         codes = column.codes
         return self._fill(column, lambda node: codes.setdefault(answer(node), len(codes)), reads_pods), codes
 
@@ -102,7 +105,8 @@ class Table:
         return column
 
     def _fill(self, column: _Column, answer: Callable[[NodeInfo], int], reads_pods: bool) -> Array:
-        nodes, changes = self.nodes, self._of_anything if reads_pods else self._of_nodes
+        nodes = self.nodes
+        changes = self._of_anything if reads_pods else self._of_nodes
         if len(column.values) != len(nodes):
             column.values = np.resize(column.values, len(nodes))
         if column.computed_at != changes.now:

@@ -34,12 +34,16 @@ def score_spread(plugin: spread.PodTopologySpread, cycle: Cycle, rows: Array) ->
     scored = rows[labelled[rows]]
     crowding = np.zeros(len(table.nodes))
     for constraint in constraints:
-        key, pods, domains = constraint.topology_key, _siblings(constraint, cycle), len(scored)
+        key = constraint.topology_key
+        pods = _siblings(constraint, cycle)
+        domains = len(scored)
         if key != spread.HOSTNAME:
-            pods, domains = table.sum_in_domain(key, pods * (labelled & _honored(constraint, cycle))), _distinct(table.domains(key)[scored])
+            pods = table.sum_in_domain(key, pods * (labelled & _honored(constraint, cycle)))
+            domains = _distinct(table.domains(key)[scored])
         crowding += (pods * math.log(domains + 2) + (constraint.max_skew - 1)) * table.has_label(key)
     raw = (crowding[scored] + 0.5).astype(np.int64)
-    scores, highest = table.everywhere(0), raw.max(initial=0)
+    scores = table.everywhere(0)
+    highest = raw.max(initial=0)
     scores[scored] = MAX_SCORE * (highest + raw.min() - raw) // highest if highest else MAX_SCORE
     return scores.take(rows)
 
@@ -64,7 +68,8 @@ def _honored(constraint: spread.Constraint, cycle: Cycle) -> Array:
 
 
 def _siblings(constraint: spread.Constraint, cycle: Cycle) -> Array:
-    selector, namespace = constraint.selector, meta.namespace(cycle.pod)
+    selector = constraint.selector
+    namespace = meta.namespace(cycle.pod)
     return cycle.table.pod_counts(("siblings", selector, namespace), selector, lambda node: spread.matching_pods(selector, namespace, node))
 
 

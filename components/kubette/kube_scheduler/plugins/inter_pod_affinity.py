@@ -62,7 +62,8 @@ class Wishes:
 
     @classmethod
     def of(cls, pod: Object) -> "Wishes":
-        near, far = ((pod["spec"].get("affinity") or {}).get(kind) or {} for kind in ("podAffinity", "podAntiAffinity"))
+        near = (pod["spec"].get("affinity") or {}).get("podAffinity") or {}
+        far = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
         return cls(
             tuple(Term.of(pod, term) for term in near.get(_REQUIRED) or ()),
             tuple(Term.of(pod, term) for term in far.get(_REQUIRED) or ()),
@@ -137,7 +138,8 @@ class InterPodAffinity(Plugin):
         return sum(state.get((key, value), 0) for key, value in node.labels.items())
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        lowest, highest = min(scores.values()), max(scores.values())
+        lowest = min(scores.values())
+        highest = max(scores.values())
         if lowest == highest:
             return dict.fromkeys(scores, 0)
         return {name: int(MAX_SCORE * ((score - lowest) / (highest - lowest))) for name, score in scores.items()}

@@ -63,7 +63,8 @@ class NodeResourcesFit(Plugin):
                 used = min(node.ranked.get(name, 0) + wanted, have)
                 score = self.score_by_percent[(have - used if self.strategy == LEAST else used) * 100 // have]
                 if score or self.strategy != RATIO:
-                    total, weights = total + score * weight, weights + weight
+                    total = total + score * weight
+                    weights = weights + weight
         if not weights:
             return 0
         return int(total / weights + 0.5) if self.strategy == RATIO else total // weights

@@ -13,7 +13,8 @@ from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection,
 from kubette.kube_scheduler.node_info import NodeInfo, Object
 
 HOSTNAME = "kubernetes.io/hostname"
-HARD, SOFT = "DoNotSchedule", "ScheduleAnyway"
+HARD = "DoNotSchedule"
+SOFT = "ScheduleAnyway"
 SKEWED = unschedulable("node(s) didn't match pod topology spread constraints")
 UNLABELLED = unresolvable("node(s) didn't match pod topology spread constraints (missing required label)")
 _SYSTEM_DEFAULTS = [
@@ -119,7 +120,8 @@ class PodTopologySpread(Plugin):
         for constraint in constraints:
             key = constraint.topology_key
             if key == HOSTNAME:
-                domains, pods = len(crowding), {node: matching_pods(constraint.selector, meta.namespace(pod), node) for node in crowding}
+                domains = len(crowding)
+                pods = {node: matching_pods(constraint.selector, meta.namespace(pod), node) for node in crowding}
             else:
                 counted = _pods_by_domain(constraint, needed, pod, snapshot)
                 domains = len({node.labels.get(key, "") for node in crowding})
@@ -134,7 +136,8 @@ class PodTopologySpread(Plugin):
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
         scored = {name: score for name, score in scores.items() if score != _NOT_SCORED}
-        lowest, highest = min(scored.values(), default=0), max(scored.values(), default=0)
+        lowest = min(scored.values(), default=0)
+        highest = max(scored.values(), default=0)
         return dict.fromkeys(scores, 0) | {
             name: MAX_SCORE * (highest + lowest - score) // highest if highest else MAX_SCORE for name, score in scored.items()
         }

@@ -40,7 +40,9 @@ class VolumeBinding(Plugin):
         if not volumes.claims_of(pod):
             return SKIP
         storage = snapshot.storage
-        bound, waiting, immediate = [], [], False
+        bound = []
+        waiting = []
+        immediate = False
         made_for_pod = volumes.ephemeral_claims(pod)
         for name in volumes.claims_of(pod):
             claim = storage.claims.get(f"{meta.namespace(pod)}/{name}")

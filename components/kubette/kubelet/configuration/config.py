@@ -305,7 +305,8 @@ def _apply(config: Config, document: Object) -> None:
     def duration(value: Any, default: float) -> float:
         return (flags.parse_duration(value) if value else 0.0) or default
 
-    authentication, authorization = document.get("authentication") or {}, document.get("authorization") or {}
+    authentication = document.get("authentication") or {}
+    authorization = document.get("authorization") or {}
     webhook = authentication.get("webhook") or {}
     config.client_ca_file = (authentication.get("x509") or {}).get("clientCAFile") or ""
     config.anonymous = bool((authentication.get("anonymous") or {}).get("enabled", False))
@@ -468,7 +469,8 @@ def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
 
 def _apply_own_flags(config: Config, options: Options) -> None:
     """The flags that no file has."""
-    config.kubeconfig, config.bootstrap_kubeconfig = options.kubeconfig, options.bootstrap_kubeconfig
+    config.kubeconfig = options.kubeconfig
+    config.bootstrap_kubeconfig = options.bootstrap_kubeconfig
     config.root_dir = options.root_dir.rstrip("/")
     config.cert_dir = options.cert_dir if "cert-dir" in options.changed else f"{config.root_dir}/pki"
     if "v" in options.changed:

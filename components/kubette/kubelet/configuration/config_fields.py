@@ -12,8 +12,18 @@ from kubette.component_base import flags
 
 Object = dict[str, Any]
 
-TEXT, BOOL, INT32, INT64, FLOAT, DURATION = "string", "bool", "int32", "int64", "float64", "duration"
-TEXTS, MAP, GATES, NUMBERS, OBJECTS, ANY = "[]string", "map[string]string", "map[string]bool", "[]int32", "[]object", "any"
+TEXT = "string"
+BOOL = "bool"
+INT32 = "int32"
+INT64 = "int64"
+FLOAT = "float64"
+DURATION = "duration"
+TEXTS = "[]string"
+MAP = "map[string]string"
+GATES = "map[string]bool"
+NUMBERS = "[]int32"
+OBJECTS = "[]object"
+ANY = "any"
 
 
 class Field(NamedTuple):
@@ -206,7 +216,8 @@ def decode(document: Mapping[str, Any], minor: int) -> tuple[Object, list[str]]:
 def _decode_object(document: Mapping[str, Any], fields: Mapping[str, Field], prefix: str, minor: int, unknown: list[str]) -> Object:
     decoded: Object = {}
     for name, value in document.items():
-        path, field = f"{prefix}{name}", fields.get(name)
+        path = f"{prefix}{name}"
+        field = fields.get(name)
         if field is None or field.since > minor:
             unknown.append(path)
         elif value is None:

@@ -50,7 +50,8 @@ def _numbers(document: Mapping[str, Any]) -> Iterator[str]:
             yield f"{name} (--{flag}) {document[name]} must not be a negative number"
     if document.get("nodeLeaseDurationSeconds", 0) < 0:
         yield "nodeLeaseDurationSeconds must be greater than 0"
-    low_percent, high_percent = document.get("imageGCLowThresholdPercent", 80), document.get("imageGCHighThresholdPercent", 85)
+    low_percent = document.get("imageGCLowThresholdPercent", 80)
+    high_percent = document.get("imageGCHighThresholdPercent", 85)
     if low_percent >= high_percent:
         yield f"imageGCLowThresholdPercent (--image-gc-low-threshold) {low_percent} must be less than imageGCHighThresholdPercent (--image-gc-high-threshold) {high_percent}"
 
@@ -61,7 +62,8 @@ def _images(document: Mapping[str, Any]) -> Iterator[str]:
         yield f"maxParallelImagePulls {parallel} must be a positive number"
     if document.get("serializeImagePulls") and parallel is not None and parallel > 1:
         yield "maxParallelImagePulls cannot be larger than 1 unless SerializeImagePulls (--serialize-image-pulls) is set to false"
-    youngest, oldest = _seconds(document, "imageMinimumGCAge") or 120.0, _seconds(document, "imageMaximumGCAge")
+    youngest = _seconds(document, "imageMinimumGCAge") or 120.0
+    oldest = _seconds(document, "imageMaximumGCAge")
     if oldest and oldest <= youngest:
         yield f"imageMaximumGCAge {{{flags.format_duration(oldest)}}} must be greater than imageMinimumGCAge {{{flags.format_duration(youngest)}}}"
 
@@ -121,9 +123,11 @@ def _enforcements(document: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _shutdown(document: Mapping[str, Any]) -> Iterator[str]:
-    total, critical = _seconds(document, "shutdownGracePeriod"), _seconds(document, "shutdownGracePeriodCriticalPods")
+    total = _seconds(document, "shutdownGracePeriod")
+    critical = _seconds(document, "shutdownGracePeriodCriticalPods")
     if critical > total:
-        of_critical, of_all = flags.format_duration(critical), flags.format_duration(total)
+        of_critical = flags.format_duration(critical)
+        of_all = flags.format_duration(total)
         yield f"shutdownGracePeriodCriticalPods {{{of_critical}}} must be <= shutdownGracePeriod {{{of_all}}}"
     for name, value in (("shutdownGracePeriod", total), ("shutdownGracePeriodCriticalPods", critical)):
         if value < 0 or 0 < value < 1:

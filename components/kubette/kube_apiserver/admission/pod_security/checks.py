@@ -223,7 +223,8 @@ def _proc_mount(metadata: Object, spec: Object) -> Violation | None:
     return Violation("procMount", f"{_named('container', bad)} must not set securityContext.procMount to {_quoted(values)}")
 
 
-_SECCOMP_POD, _SECCOMP_CONTAINER = "seccomp.security.alpha.kubernetes.io/pod", "container.seccomp.security.alpha.kubernetes.io/"
+_SECCOMP_POD = "seccomp.security.alpha.kubernetes.io/pod"
+_SECCOMP_CONTAINER = "container.seccomp.security.alpha.kubernetes.io/"
 _SECCOMP_TYPES = ("RuntimeDefault", "Localhost")
 
 

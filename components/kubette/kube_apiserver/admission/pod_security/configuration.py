@@ -31,7 +31,8 @@ class Configuration:
 
 def faults(given: dict[str, Any]) -> tuple[list[str], list[FieldError]]:
     """What is wrong with the defaults, and with the exemptions."""
-    defaults, exemptions = given.get("defaults") or {}, given.get("exemptions") or {}
+    defaults = given.get("defaults") or {}
+    exemptions = given.get("exemptions") or {}
     found = []
     for mode in policy.MODES:
         for field, fault in ((mode, policy.level_fault), (f"{mode}-version", policy.version_fault)):
@@ -45,9 +46,11 @@ def faults(given: dict[str, Any]) -> tuple[list[str], list[FieldError]]:
 
 
 def _distinct(field: str, values: Iterable[str], complaints: Callable[[str], list[str]]) -> list[FieldError]:
-    errors, seen = [], set()
+    errors = []
+    seen = set()
     for number, value in enumerate(values):
-        path, why = f"exemptions.{field}[{number}]", complaints(value)
+        path = f"exemptions.{field}[{number}]"
+        why = complaints(value)
         if why:
             errors.append(field_errors.invalid(path, value, ", ".join(why)))
         elif value in seen:
@@ -58,7 +61,8 @@ def _distinct(field: str, values: Iterable[str], complaints: Callable[[str], lis
 
 def load(given: dict[str, Any]) -> Configuration:
     """Of a document without faults."""
-    defaults, exemptions = given.get("defaults") or {}, given.get("exemptions") or {}
+    defaults = given.get("defaults") or {}
+    exemptions = given.get("exemptions") or {}
     standards = [
         Standard(defaults.get(mode) or policy.PRIVILEGED, policy.minor_of(defaults.get(f"{mode}-version") or policy.LATEST)) for mode in policy.MODES
     ]

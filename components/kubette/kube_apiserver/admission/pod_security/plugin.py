@@ -40,7 +40,9 @@ class PodSecurity(Plugin):
 
     def __init__(self, lister: Lister, release_minor: int, document: Any, registry: metrics.Registry) -> None:
         """Raises StartupError when the configuration cannot be used."""
-        self._lister, self._minor, self._config = lister, release_minor, _configure(document)
+        self._lister = lister
+        self._minor = release_minor
+        self._config = _configure(document)
         resource = ("request_operation", "resource", "subresource")
         self._evaluations = registry.counter(
             "pod_security_evaluations_total",
@@ -72,7 +74,8 @@ class PodSecurity(Plugin):
     # -- pods and their templates
 
     async def _pod(self, attrs: AdmissionAttributes) -> None:
-        obj, is_pod = attrs.object, attrs.resource == "pods"
+        obj = attrs.object
+        is_pod = attrs.resource == "pods"
         assert obj is not None
         if attrs.namespace in self._config.namespaces:
             return self._exempt(attrs, "namespace")
@@ -97,7 +100,8 @@ class PodSecurity(Plugin):
             template = (template or {}).get(field)
         if template is None:
             return None
-        metadata, spec = template.get("metadata") or {}, template.get("spec") or {}
+        metadata = template.get("metadata") or {}
+        spec = template.get("spec") or {}
         if spec.get("runtimeClassName") in self._config.runtime_classes:
             return self._exempt(attrs, "runtimeClass")
         if faults:
@@ -145,13 +149,15 @@ class PodSecurity(Plugin):
     async def _namespace(self, attrs: AdmissionAttributes) -> None:
         """Raises Invalid for labels that mean nothing."""
         assert attrs.object is not None
-        labels, old = meta.labels(attrs.object), attrs.old_object
+        labels = meta.labels(attrs.object)
+        old = attrs.old_object
         wanted, faults = policy.of_labels(labels, self._config.defaults)
         before, old_faults = policy.of_labels(meta.labels(old), self._config.defaults) if old is not None else (None, [])
         if faults and faults != old_faults:
             raise status.invalid(attrs.kind, attrs.name, faults)
         if before is not None:
-            new, past = wanted.enforce, before.enforce
+            new = wanted.enforce
+            past = before.enforce
             if new == past or new.level == PRIVILEGED or (new.minor == past.minor and not policy.is_stricter(new.level, past.level)):
                 return
         if attrs.name in self._config.namespaces:

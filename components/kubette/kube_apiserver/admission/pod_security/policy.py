@@ -70,7 +70,8 @@ def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list
     errors: list[FieldError] = []
     found: dict[str, Standard] = {}
     for mode, standard in zip(MODES, defaults, strict=True):
-        level, version = labels.get(PREFIX + mode), labels.get(f"{PREFIX}{mode}-version")
+        level = labels.get(PREFIX + mode)
+        version = labels.get(f"{PREFIX}{mode}-version")
         if level is not None:
             fault = level_fault(level)
             if fault:
@@ -84,7 +85,8 @@ def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list
                 version = LATEST
             standard = standard._replace(minor=minor_of(version))
         found[mode] = standard
-    enforce, warn = found["enforce"], found["warn"]
+    enforce = found["enforce"]
+    warn = found["warn"]
     # Who asks for more than the warnings say is warned of as much, so that a Deployment whose pods will be refused says so.
     if labels.get(PREFIX + "enforce") in LEVELS and PREFIX + "warn" not in labels and is_stricter(enforce.level, warn.level):
         has_version = f"{PREFIX}warn-version" in labels

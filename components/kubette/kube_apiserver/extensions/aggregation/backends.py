@@ -39,12 +39,15 @@ class Route(NamedTuple):
 
 class Backends:
     def __init__(self, resolver: Resolver, cert_file: str, key_file: str) -> None:
-        self._resolver, self._cert_file, self._key_file = resolver, cert_file, key_file
+        self._resolver = resolver
+        self._cert_file = cert_file
+        self._key_file = key_file
         self.connections = Connections("kube-aggregator")
 
     async def route(self, spec: Object) -> Route:
         reference = spec["service"]
-        named, port = f'service/{reference["name"]} in "{reference["namespace"]}"', services.name_of(reference).port
+        named = f'service/{reference["name"]} in "{reference["namespace"]}"'
+        port = services.name_of(reference).port
         service = await self._resolver.service(reference)
         if service is None:
             return Route(spec, fault=Availability("ServiceNotFound", f"{named} is not present"))

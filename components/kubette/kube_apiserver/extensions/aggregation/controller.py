@@ -46,7 +46,8 @@ class Remote:
 
 class Aggregator:
     def __init__(self, core: Core, backends: Backends) -> None:
-        self._core, self._backends = core, backends
+        self._core = core
+        self._backends = backends
         self._remotes: dict[str, Remote] = {}
         self._probes: dict[str, asyncio.Task[None]] = {}
         self._losses = core.metrics.counter("aggregator_unavailable_apiservice_total", "How often one became unavailable.", ("name", "reason"))

@@ -23,7 +23,10 @@ class Proxy:
     """`non_resources.Delegate`."""
 
     def __init__(self, aggregator: Aggregator, backends: Backends, rng: random.Random, *, rejects_redirects: bool) -> None:
-        self._aggregator, self._backends, self._rng, self._rejects_redirects = aggregator, backends, rng, rejects_redirects
+        self._aggregator = aggregator
+        self._backends = backends
+        self._rng = rng
+        self._rejects_redirects = rejects_redirects
 
     async def forward(self, request: web.BaseRequest, group: str, version: str, user: UserInfo) -> Answer | web.StreamResponse:
         route = self._aggregator.route(group, version)
@@ -34,7 +37,8 @@ class Proxy:
             dialer = _Dialer(self._backends.context(route, address), services.name_of(route.spec["service"]).host)
         except BadCredentials as error:
             return answer.text(f"{error}\n", 500)
-        location, headers = Location("https", *address, request.rel_url.raw_path_qs), remote_headers(user)
+        location = Location("https", *address, request.rel_url.raw_path_qs)
+        headers = remote_headers(user)
         if "upgrade" in request.headers.get("Connection", "").lower():
             return await node_proxy.upgrade(dialer, request, location, kubelet=False, extra=headers)
         return await node_proxy.stream(dialer, request, location, kubelet=False, extra=headers, rejects_redirects=self._rejects_redirects)

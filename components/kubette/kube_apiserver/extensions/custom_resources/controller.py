@@ -30,7 +30,8 @@ DELETES_AT_ONCE = 16
 
 class Controller:
     def __init__(self, core: Core, serving: Serving) -> None:
-        self._core, self._serving = core, serving
+        self._core = core
+        self._serving = serving
         self._loopback = Loopback(core)
         self._cacher = serving.store.cacher
         self._settled: dict[str, int] = {}  # the revision at which a definition had all its names and needed nothing
@@ -47,7 +48,9 @@ class Controller:
         cacher = self._cacher
         while True:
             await self._serving.store.wait_ready()
-            position, incarnation, pause_s = cacher.end, cacher.incarnation, RESYNC_S
+            position = cacher.end
+            incarnation = cacher.incarnation
+            pause_s = RESYNC_S
             self._settled = {name: revision for name, revision in self._settled.items() if name in cacher.items}
             for found in sorted(cacher.items.values(), key=lambda one: one.revision):
                 if self._settled.get(found.name) != found.revision and not await self._settle(found.name):

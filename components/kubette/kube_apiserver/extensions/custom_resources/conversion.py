@@ -28,7 +28,8 @@ class Converter:
 
     def __init__(self, crd: Object, decoders: Mapping[str, Decoder], webhooks: WebhookClient) -> None:
         self.generation = meta.generation(crd)
-        self.decoders, self._client = decoders, webhooks
+        self.decoders = decoders
+        self._client = webhooks
         self.webhook: Object | None = crd["spec"].get("conversion", {}).get("webhook")
 
     async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
@@ -72,7 +73,9 @@ class VersionCodec:
     """`catalogue.definition.Codec`."""
 
     def __init__(self, converter: Converter, api_version: str, storage_version: str) -> None:
-        self._converter, self._api_version, self._storage_version = converter, api_version, storage_version
+        self._converter = converter
+        self._api_version = api_version
+        self._storage_version = storage_version
         self._under_way: dict[Record, asyncio.Event] = {}
         self.has_webhook = converter.webhook is not None
 

@@ -50,7 +50,8 @@ def storage_prefix(crd: Object) -> str:
 
 def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind], Store], webhooks: WebhookClient) -> Versions:
     """Of a valid definition whose names are accepted."""
-    spec, stamp = crd["spec"], stamp_of(crd)
+    spec = crd["spec"]
+    stamp = stamp_of(crd)
     storage = next(version for version in spec["versions"] if version.get("storage"))
     stored = _kind(crd, storage, storage["name"])
     store = store_of(stored)
@@ -59,7 +60,8 @@ def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind
     converter = Converter(crd, decoders, webhooks)
 
     def define(version: Object) -> Definition:
-        kind, schema = _kind(crd, version, storage["name"]), keywords.of_version(version) or _FREE
+        kind = _kind(crd, version, storage["name"])
+        schema = keywords.of_version(version) or _FREE
         strategy = CustomStrategy(kind, version, schema, minor)
         structure = schema if prunes else _FREE
         merged = merging.resource_schema(structure, object_meta)
@@ -73,7 +75,8 @@ def build(crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind
 
 
 def _kind(crd: Object, version: Object, storage_version: str) -> Kind:
-    spec, names = crd["spec"], conditions.accepted_names(crd)
+    spec = crd["spec"]
+    names = conditions.accepted_names(crd)
     return Kind(
         group=spec["group"],
         version=version["name"],

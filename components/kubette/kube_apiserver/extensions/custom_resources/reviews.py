@@ -27,7 +27,8 @@ def type_of(obj: Object) -> str:
 
 def converted(review: Object, answer: Object) -> list[Object]:
     """Raises BadAnswer."""
-    asked, response = review["request"], answer.get("response")
+    asked = review["request"]
+    response = answer.get("response")
     is_strict = review["apiVersion"].endswith("/v1")
     if is_strict and type_of(answer) != type_of(review):
         raise BadAnswer(f"failed: expected webhook response of {type_of(review)}, got {type_of(answer)}")
@@ -53,7 +54,8 @@ def _taken(new: Object, old: Object, api_version: str, index: int) -> Object:
     for field, word, wanted in (("apiVersion", "groupVersion", api_version), ("kind", "kind", old["kind"])):
         if new.get(field) != wanted:
             raise BadAnswer(f"returned invalid object at index {index}: invalid {word} (expected {wanted}, received {new.get(field, '')})")
-    given, metadata = _typed(new.get("metadata"), dict), dict(old["metadata"])
+    given = _typed(new.get("metadata"), dict)
+    metadata = dict(old["metadata"])
     for word in ("name", "namespace", "UID"):
         if (before := metadata.get(word.lower(), "")) != (after := given.get(word.lower()) or ""):
             raise BadAnswer(f"returned invalid object: must have the same {word}: {before} != {after}")

@@ -20,7 +20,8 @@ log = logs.logger(__name__)
 
 Object = dict[str, Any]
 
-GROUP, RESOURCE = "apiextensions.k8s.io", "customresourcedefinitions"
+GROUP = "apiextensions.k8s.io"
+RESOURCE = "customresourcedefinitions"
 DRAIN_S = 5.0  # for which the cache of a resource that is gone is left to its last watchers
 RESYNC_S = 300.0
 
@@ -31,7 +32,9 @@ class Serving:
     def __init__(self, catalogue: Catalogue, store: Store, store_of: Callable[[Kind], Store], webhooks: WebhookClient) -> None:
         self.store = store
         self.versions: dict[str, Versions] = {}  # by the definition's name
-        self._catalogue, self._new_store, self._webhooks = catalogue, store_of, webhooks
+        self._catalogue = catalogue
+        self._new_store = store_of
+        self._webhooks = webhooks
         self._built_in = {one.kind.storage_prefix for one in catalogue.current}
         self._stores: weakref.WeakValueDictionary[str, Store] = weakref.WeakValueDictionary()
         self._seen: tuple[int, int] | None = None
@@ -66,7 +69,8 @@ class Serving:
         current = {name: versions for name in cacher.ordered if (versions := self._versions_of(cacher.items[name].shared()))}
         for name in self.versions.keys() - current.keys():
             asyncio.get_running_loop().call_later(DRAIN_S, self._release, name, self.versions[name])
-        self.versions, self._seen = current, (cacher.incarnation, cacher.end)
+        self.versions = current
+        self._seen = (cacher.incarnation, cacher.end)
         self._catalogue.replace_custom(one for versions in current.values() for one in versions.served)
 
     def _versions_of(self, crd: Object) -> Versions | None:

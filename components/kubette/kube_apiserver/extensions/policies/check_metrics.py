@@ -9,7 +9,8 @@ _ERROR_TYPES = {"": "no_error", OUT_OF_BUDGET: "out_of_budget"}
 
 class CheckMetrics:
     def __init__(self, registry: Registry, kind: str, *more_labels: str) -> None:
-        name, labels = f"apiserver_{kind}_admission_policy_check", ("policy", "policy_binding", "error_type", *more_labels)
+        name = f"apiserver_{kind}_admission_policy_check"
+        labels = ("policy", "policy_binding", "error_type", *more_labels)
         self._count = registry.counter(f"{name}_total", f"Checks by {kind} admission policies, by policy and binding.", labels)
         self._duration = registry.histogram(f"{name}_duration_seconds", f"How long checks by {kind} admission policies took.", labels, _BUCKETS)
 

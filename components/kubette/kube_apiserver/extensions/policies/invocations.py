@@ -53,7 +53,9 @@ class Invocations:
         """The lister gives the same lists until something changes. A policy whose spec has not changed stays compiled."""
         if policies is self._seen[0] and bindings is self._seen[1]:
             return
-        former, self._bound, self._seen = self._bound, {}, (policies, bindings)
+        former = self._bound
+        self._bound = {}
+        self._seen = (policies, bindings)
         for one in sorted(policies, key=meta.name):
             name = meta.name(one)
             is_same = name in former and former[name][0].spec == one["spec"]
@@ -99,7 +101,9 @@ class Invocations:
         raise Misconfigured("failed to find resource referenced by paramKind: '{}/{}, Kind={}'".format(*gvk.of(param_kind)))
 
     async def _matched(self, attrs: AdmissionAttributes, match: Object) -> Version | None:
-        how, rules, excluded = match.get("matchPolicy", ""), match.get("resourceRules"), match.get("excludeResourceRules")
+        how = match.get("matchPolicy", "")
+        rules = match.get("resourceRules")
+        excluded = match.get("excludeResourceRules")
         version = matching.by_rules(attrs, rules, how) if rules else attrs.request.asked
         if version is None or (excluded and matching.by_rules(attrs, excluded, how)) or not matching.by_object(attrs, match.get("objectSelector")):
             return None
@@ -113,5 +117,6 @@ class Invocations:
             if stored is None:
                 raise status.not_found("namespaces", attrs.namespace)
             namespace = _namespace_object(stored)
-        new, old = [await attrs.request.shown(one, invocation.version) for one in (attrs.object, attrs.old_object)]
+        new = await attrs.request.shown(attrs.object, invocation.version)
+        old = await attrs.request.shown(attrs.old_object, invocation.version)
         return Inputs(new, old, matching.admission_request(attrs, invocation.version), attrs.user, self._authorizer, invocation.params, namespace)

@@ -36,7 +36,9 @@ class Mutator:
         rounds.begin(attrs.object)
         has_mutated = False
         for invocation in invocations:
-            policy, binding, before = invocation.policy, meta.name(invocation.binding), attrs.object
+            policy = invocation.policy
+            binding = meta.name(invocation.binding)
+            before = attrs.object
             who = binding, meta.name(invocation.params or {})
             try:
                 if not rounds.is_due(who) or not await matches(
@@ -58,7 +60,8 @@ class Mutator:
 
     async def _timed(self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression) -> str:
         """Why the mutation has failed, if it has."""
-        began, problem = SYSTEM_CLOCK.monotonic(), ""
+        began = SYSTEM_CLOCK.monotonic()
+        problem = ""
         try:
             await self._apply(attrs, invocation, patch_type, expression)
         except (patches.MutationError, OutOfBudget) as error:

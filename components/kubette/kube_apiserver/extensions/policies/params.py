@@ -64,7 +64,8 @@ class ParamAccess(Plugin):
         return attrs.group == GROUP and PRIVILEGED_GROUP not in attrs.user.groups
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        spec, old = ((one or {}).get("spec", {}) for one in (attrs.object, attrs.old_object))
+        spec = (attrs.object or {}).get("spec", {})
+        old = (attrs.old_object or {}).get("spec", {})
         if all(spec.get(name) == old.get(name) for name in ("paramKind", "paramRef", "policyName")):
             return
         for name, objection_to in (("paramKind", self._objection_to_kind), ("paramRef", self._objection_to_reference)):
@@ -86,7 +87,8 @@ class ParamAccess(Plugin):
 
     async def _objection_to_reference(self, attrs: AdmissionAttributes, spec: Object) -> str:
         policy = await self._lister.get(GROUP, attrs.resource.replace("policybindings", "policies"), "", spec["policyName"])
-        kind, reference = policy["spec"].get("paramKind") if policy else None, spec["paramRef"]
+        kind = policy["spec"].get("paramKind") if policy else None
+        reference = spec["paramRef"]
         verb = "get" if "name" in reference else "list"
         if await self._may(attrs.user, verb, kind, reference.get("namespace", ""), reference.get("name", "")):
             return ""

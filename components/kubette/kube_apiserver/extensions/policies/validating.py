@@ -35,7 +35,9 @@ class Validator:
         audited: list[Object] = []
         annotations: dict[str, list[str]] = {}
         for invocation in invocations:
-            policy, binding, began = invocation.policy.name, meta.name(invocation.binding), SYSTEM_CLOCK.monotonic()
+            policy = invocation.policy.name
+            binding = meta.name(invocation.binding)
+            began = SYSTEM_CLOCK.monotonic()
             verdict = await compute_verdict(invocation.policy, await self._invocations.inputs(attrs, invocation))
             for action, (position, message, reason, _) in _consequences(invocation, verdict):
                 self._metrics.observe(SYSTEM_CLOCK.monotonic() - began, policy, binding, message, action.lower())
@@ -60,7 +62,8 @@ class Validator:
 
 def _consequences(invocation: Invocation, verdict: Verdict) -> list[tuple[str, Failure]]:
     """An annotation that cannot be computed denies, whatever the binding's actions are."""
-    ignores, actions = invocation.policy.ignores_failures, invocation.binding["spec"]["validationActions"]
+    ignores = invocation.policy.ignores_failures
+    actions = invocation.binding["spec"]["validationActions"]
     found = [(action, one) for one in verdict.failures for action in (["Allow"] if one.is_error and ignores else actions)]
     return found if ignores else found + [("Deny", Failure(0, error)) for error in verdict.annotation_errors]
 

@@ -49,7 +49,8 @@ async def _failures(policy: Policy, inputs: Inputs) -> list[Failure]:
         if error:
             failures.append(Failure(at, error, is_error=True))
         elif holds is not True:
-            validation, message = policy.spec["validations"][at], ""
+            validation = policy.spec["validations"][at]
+            message = ""
             if at in policy.messages:
                 try:
                     (computed,), budget = await evaluate([policy.messages[at]], replace(inputs, authorizer=None), policy.variables, budget)

@@ -100,7 +100,8 @@ class _Webhooks(Plugin):
 
     async def _call(self, attrs: AdmissionAttributes, invocation: Invocation, failed_open_key: str) -> list[Object]:
         """The patch that the webhook wants, if any. Raises what the client is to be told."""
-        name, means = invocation.hook["name"], self._means
+        name = invocation.hook["name"]
+        means = self._means
         if attrs.dry_run and invocation.hook["sideEffects"] not in ("None", "NoneOnDryRun"):  # stored by a release that had v1beta1
             raise status.bad_request(f'admission webhook "{name}" does not support dry run')
         began = means.clock.monotonic()
@@ -163,7 +164,8 @@ class MutatingAdmissionWebhook(_Webhooks):
 
     async def _mutate(self, attrs: AdmissionAttributes, invocation: Invocation, owner: str, key: str) -> bool:
         """Whether the object is another afterwards."""
-        before, who = attrs.object, {"configuration": owner, "webhook": invocation.hook["name"]}
+        before = attrs.object
+        who = {"configuration": owner, "webhook": invocation.hook["name"]}
         try:
             if operations := await self._call(attrs, invocation, f"failed-open.mutation.{key}"):
                 attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version, before)

@@ -27,11 +27,13 @@ Object = dict[str, Any]
 
 ANSWERS_MAX = 1024  # then the oldest is forgotten
 TIMEOUT_S = 30
-RETRIES, BACKOFF_FACTOR = 4, 1.5
+RETRIES = 4
+BACKOFF_FACTOR = 1.5
 PASSING = (429, 500, 504)  # codes after which another attempt may do better
 AUDIT = "imagepolicywebhook.image-policy.k8s.io/"
 
-_NUMBER, _FLAG = Schema("integer", format="int64"), Schema("boolean")
+_NUMBER = Schema("integer", format="int64")
+_FLAG = Schema("boolean")
 _SETTINGS = {"kubeConfigFile": TEXT, "allowTTL": _NUMBER, "denyTTL": _NUMBER, "retryBackoff": _NUMBER, "defaultAllow": _FLAG}
 _DOCUMENT = configuration.document("AdmissionConfig", imagePolicy=Schema("object", "imagePolicyWebhookConfig", "imagepolicy", properties=_SETTINGS))
 _STATUS = {"allowed": _FLAG, "reason": TEXT, "auditAnnotations": Schema("map", items=TEXT)}
@@ -43,7 +45,8 @@ class ImagePolicyWebhook(Plugin):
 
     def __init__(self, document: Any, connections: Connections, clock: Clock) -> None:
         """Raises StartupError when the configuration cannot be used, or is missing."""
-        self._connections, self._clock = connections, clock
+        self._connections = connections
+        self._clock = clock
         self._answers: dict[bytes, tuple[float, Object]] = {}  # by question: until when, and the status
         try:
             if not isinstance(document, dict):

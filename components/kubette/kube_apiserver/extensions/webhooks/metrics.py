@@ -18,7 +18,8 @@ class Metrics:
 
     def called(self, name: str, step: str, operation: str, seconds: float, code: int, rejection: str) -> None:
         """`rejection` is the type of error for which the request was refused, if it was."""
-        labels, shown = (name, operation, "true" if rejection else "false", step), str(min(code, CODE_MAX))
+        labels = (name, operation, "true" if rejection else "false", step)
+        shown = str(min(code, CODE_MAX))
         self._seconds.observe(seconds, *labels)
         self._requests.inc(shown, *labels)
         if rejection:

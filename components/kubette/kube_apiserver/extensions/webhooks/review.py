@@ -88,7 +88,8 @@ def _fault(asked: Object, answer: Object, may_patch: bool) -> str:
 
 
 def _refusal(name: str, said: Object) -> ApiError:
-    why, code = said.get("message") or said.get("reason"), said.get("code") or 0
+    why = said.get("message") or said.get("reason")
+    code = said.get("code") or 0
     message = f'admission webhook "{name}" denied the request' + (f": {why}" if why else " without explanation")
     return ApiError(code if 400 <= code <= 999 else 400, said.get("reason") or "", message, said.get("details"))
 

@@ -27,9 +27,12 @@ _ESCAPE = r"\\(?:[abfnrtv\\]|x[0-9a-fA-F]{2}|[0-3][0-7]{2}|u[0-9a-fA-F]{4}|U[0-9
 
 def fault(path: str) -> str:
     """Empty if there is none."""
-    template, at, descends = path + "}", 0, False
+    template = path + "}"
+    at = 0
+    descends = False
     while (token := _TOKEN.match(template, at)) is not None:
-        at, why = token.end(), ""
+        at = token.end()
+        why = ""
         match token.lastgroup:
             case "close" if not token[0].endswith("{"):
                 return ""

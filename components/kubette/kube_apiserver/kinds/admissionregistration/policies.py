@@ -93,7 +93,8 @@ class PolicyStrategy(Strategy):
 def _variable(variable: Field, compiler: "Compiler") -> Iterator[FieldError]:
     from kubette.api.cel.syntax import RESERVED
 
-    name, expression = variable["name"].otherwise(""), variable["expression"].otherwise("")
+    name = variable["name"].otherwise("")
+    expression = variable["expression"].otherwise("")
     if not name.value.strip():
         yield from name.required("name is not specified")
     elif name.value in RESERVED or not re.fullmatch("[_a-zA-Z][_a-zA-Z0-9]*", name.value):

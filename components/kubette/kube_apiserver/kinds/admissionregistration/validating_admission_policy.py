@@ -38,7 +38,8 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
     counted = "validations"
 
     def validate_effects(self, policy: Field, compiler: "Compiler") -> Iterator[FieldError]:
-        validations, annotations = policy["spec"]["validations"], policy["spec"]["auditAnnotations"].otherwise([])
+        validations = policy["spec"]["validations"]
+        annotations = policy["spec"]["auditAnnotations"].otherwise([])
         if not validations and not annotations:
             for one in (validations, annotations):
                 yield from one.required("validations or auditAnnotations must contain at least one item")
@@ -61,7 +62,9 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
 
 
 def _validation(validation: Field, compiler: "Compiler") -> Iterator[FieldError]:
-    expression, computed, message = (validation[name].otherwise("") for name in ("expression", "messageExpression", "message"))
+    expression = validation["expression"].otherwise("")
+    computed = validation["messageExpression"].otherwise("")
+    message = validation["message"].otherwise("")
     if expression.value.strip():
         yield from compiler.condition(expression.value).errors(expression.path)
     else:

@@ -83,7 +83,8 @@ def _spelled(names: Object, field: str) -> list[str]:
 
 def _claim_names(crd: Object, of_others: list[Object]) -> tuple[Object, Condition]:
     """A name that is taken stays as it was accepted before. Of several conflicts the last is told."""
-    wanted, before = crd["spec"]["names"], accepted_names(crd)
+    wanted = crd["spec"]["names"]
+    before = accepted_names(crd)
     outcome = Condition("NamesAccepted", True, "NoConflicts", "no conflicts found")
     accepted: Object = {}
     for pool in _NAME_POOLS:
@@ -126,11 +127,15 @@ def approval(crd: Object) -> Condition | None:
     said = meta.annotations(crd).get(APPROVAL_ANNOTATION, "")
     demand = f'protected groups must have approval annotation "{APPROVAL_ANNOTATION}"'
     if not said:
-        state, message = "Missing", f"{demand}, {_APPROVAL_POLICY}"
+        state = "Missing"
+        message = f"{demand}, {_APPROVAL_POLICY}"
     elif said.startswith("unapproved"):
-        state, message = "Unapproved", f"not approved: {field_errors.show(said)}"
+        state = "Unapproved"
+        message = f"not approved: {field_errors.show(said)}"
     elif re.match(r"[a-zA-Z][a-zA-Z0-9+.-]*://[^/\s?]+($|[/?])", said):
-        state, message = "Approved", f"approved in {said}"
+        state = "Approved"
+        message = f"approved in {said}"
     else:
-        state, message = "Invalid", f'{demand} with either a URL or a reason starting with "unapproved", {_APPROVAL_POLICY}'
+        state = "Invalid"
+        message = f'{demand} with either a URL or a reason starting with "unapproved", {_APPROVAL_POLICY}'
     return Condition("KubernetesAPIApprovalPolicyConformant", state == "Approved", f"{state}Annotation", message)

@@ -286,7 +286,8 @@ def _conversion(crd: Object, old: Object | None) -> Errors:
 
 
 def _kept(crd: Object, old: Object) -> Errors:
-    spec, before = Field(crd)["spec"], Field(old)["spec"]
+    spec = Field(crd)["spec"]
+    before = Field(old)["spec"]
     if meta.is_condition_true(old, "Established"):
         yield from spec["scope"].otherwise("").same_as(before["scope"])
         yield from spec["names"]["kind"].otherwise("").same_as(before["names"]["kind"])
@@ -315,7 +316,8 @@ def _stored_versions(crd: Object) -> Errors:
 
 def _policies(crd: Object, old: Object | None) -> Errors:
     """What is refused only when it is new."""
-    approval, annotation = conditions.approval(crd), Field(crd)["metadata"]["annotations"].entry(conditions.APPROVAL_ANNOTATION)
+    approval = conditions.approval(crd)
+    annotation = Field(crd)["metadata"]["annotations"].entry(conditions.APPROVAL_ANNOTATION)
     if approval is not None and (old is None or approval != conditions.approval(old)):
         if approval.reason == "MissingAnnotation":
             yield from annotation.required(approval.message)

@@ -31,9 +31,11 @@ class APIServiceStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        version, group, service, authorities, is_unverified = (
-            spec[name] for name in ("version", "group", "service", "caBundle", "insecureSkipTLSVerify")
-        )
+        version = spec["version"]
+        group = spec["group"]
+        service = spec["service"]
+        authorities = spec["caBundle"]
+        is_unverified = spec["insecureSkipTLSVerify"]
         errors: Errors = []
         wanted = f"{version.value or ''}.{group.value or ''}"
         for name in ("generateName", "name"):

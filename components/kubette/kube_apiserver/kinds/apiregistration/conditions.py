@@ -19,7 +19,8 @@ PASSED = Availability("Passed", "all checks passed", True)
 
 def status_of(api_service: Object, found: Availability, now: str) -> Object:
     """The time is that of the last change between yes and no."""
-    before, said = meta.condition(api_service, "Available") or {}, str(found.is_available)
+    before = meta.condition(api_service, "Available") or {}
+    said = str(found.is_available)
     since = before.get("lastTransitionTime", now) if before.get("status") == said else now
     others = [one for one in (api_service.get("status") or {}).get("conditions") or () if one is not before]
     return {

@@ -56,7 +56,9 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        selector, template, strategy = spec["selector"], spec["template"], spec["updateStrategy"].otherwise({})
+        selector = spec["selector"]
+        template = spec["template"]
+        strategy = spec["updateStrategy"].otherwise({})
         errors = selector.check(object_meta.label_selector) or workload.unmatched(template, selector.value)
         if selector.is_set and not selector["matchLabels"] and not selector["matchExpressions"]:
             errors += selector.invalid("empty selector is invalid for daemonset")

@@ -54,14 +54,16 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         return errors
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas', 1)}"
         counts = [status.get("updatedReplicas") or 0, status.get("availableReplicas") or 0]
         return [cells.name(obj), ready, *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
 
 
 def _strategy(strategy: Object, path: str) -> Errors:
-    kind, rolling = strategy.get("type"), strategy.get("rollingUpdate")
+    kind = strategy.get("type")
+    rolling = strategy.get("rollingUpdate")
     if kind == "Recreate":
         if rolling is not None:
             text = "may not be specified when strategy `type` is 'Recreate'"
@@ -75,7 +77,9 @@ def _strategy(strategy: Object, path: str) -> Errors:
 
 
 def _rolling_update(rolling: Object, path: str) -> Errors:
-    unavailable, surge, where = rolling.get("maxUnavailable"), rolling.get("maxSurge"), child(path, "maxUnavailable")
+    unavailable = rolling.get("maxUnavailable")
+    surge = rolling.get("maxSurge")
+    where = child(path, "maxUnavailable")
     errors = workload.int_or_percent(unavailable, where) + workload.int_or_percent(surge, child(path, "maxSurge"))
     if workload.is_zero(unavailable) and workload.is_zero(surge):
         errors.append(field_errors.invalid(where, unavailable, "may not be 0 when `maxSurge` is 0"))

@@ -39,6 +39,7 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
         return errors + workload.runs_for_ever(spec["template"], "ReplicaSet")
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         counts = [spec.get("replicas", 1), status.get("replicas") or 0, status.get("readyReplicas") or 0]
         return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]

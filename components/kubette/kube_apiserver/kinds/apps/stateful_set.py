@@ -92,7 +92,8 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        policy, strategy = spec["podManagementPolicy"], spec["updateStrategy"].otherwise({})
+        policy = spec["podManagementPolicy"]
+        strategy = spec["updateStrategy"].otherwise({})
         errors = [] if policy.value in ("OrderedReady", "Parallel") else policy.invalid("must be 'OrderedReady' or 'Parallel'")
         rolling = strategy["rollingUpdate"]
         if strategy["type"].value == "OnDelete":

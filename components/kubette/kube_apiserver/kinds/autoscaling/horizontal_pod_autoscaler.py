@@ -64,7 +64,9 @@ class HorizontalPodAutoscalerStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        low, high, metrics = spec["minReplicas"], spec["maxReplicas"].otherwise(0), spec["metrics"]
+        low = spec["minReplicas"]
+        high = spec["maxReplicas"].otherwise(0)
+        metrics = spec["metrics"]
         errors = low.invalid("must be greater than or equal to 1") if low.is_set and low.value < 1 else []
         if high.value < 1:
             errors += high.invalid("must be greater than 0")
@@ -83,9 +85,11 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         return Field(obj)["status"].check(counts("currentReplicas", "desiredReplicas"))
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         reference = spec.get("scaleTargetRef") or {}
-        metrics, current = spec.get("metrics") or [], status.get("currentMetrics") or []
+        metrics = spec.get("metrics") or []
+        current = status.get("currentMetrics") or []
         texts = [_metric_cell(metric, current[index] if index < len(current) else {}) for index, metric in enumerate(metrics)]
         targets = ", ".join(texts[:2]) + (f" + {len(texts) - 2} more..." if len(texts) > 2 else "") if texts else "<none>"
         minimum = spec.get("minReplicas")
@@ -135,8 +139,11 @@ def _metric(metric: Object, path: str) -> Errors:
 
 def _source(kind: str, source: Object, path: str) -> Errors:
     errors: Errors = []
-    target, where = source.get("target") or {}, child(path, "target")
-    value, average, utilization = (target.get(name) for name in ("value", "averageValue", "averageUtilization"))
+    target = source.get("target") or {}
+    where = child(path, "target")
+    value = target.get("value")
+    average = target.get("averageValue")
+    utilization = target.get("averageUtilization")
     if kind in ("resource", "containerResource"):
         if kind == "containerResource":
             container = source.get("container") or ""
@@ -217,14 +224,16 @@ def _pair(current: Any, target: Any) -> str:
 def _metric_cell(metric: dict[str, Any], current: dict[str, Any]) -> str:
     field = str(metric.get("type") or "")
     field = field[:1].lower() + field[1:]
-    source, seen = metric.get(field) or {}, (current.get(field) or {}).get("current") or {}
+    source = metric.get(field) or {}
+    seen = (current.get(field) or {}).get("current") or {}
     target = source.get("target") or {}
     match field:
         case "resource" | "containerResource":
             if target.get("averageValue") is not None:
                 text = _pair(seen.get("averageValue"), target["averageValue"])
             else:
-                used, wanted = seen.get("averageUtilization"), target.get("averageUtilization")
+                used = seen.get("averageUtilization")
+                wanted = target.get("averageUtilization")
                 text = _pair(None if used is None else f"{used}%", "<auto>" if wanted is None else f"{wanted}%")
             return f"{source.get('name')}: {text}"
         case "pods":

@@ -63,7 +63,9 @@ class CronJobStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        schedule, zone, jobs = spec["schedule"], spec["timeZone"], spec["jobTemplate"]["spec"]
+        schedule = spec["schedule"]
+        zone = spec["timeZone"]
+        jobs = spec["jobTemplate"]["spec"]
         errors = schedule.text(cron_schedule.problems) if schedule else schedule.required()
         errors += spec["startingDeadlineSeconds"].not_negative() + (zone.text(cron_schedule.zone_problems) if zone.is_set else [])
         errors += spec["concurrencyPolicy"].one_of("Allow", "Forbid", "Replace") + jobs.check_struct(job.job_spec)
@@ -74,7 +76,8 @@ class CronJobStrategy(Strategy):
         return errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         last = status.get("lastScheduleTime")
         job_spec = (spec.get("jobTemplate") or {}).get("spec") or {}
         return [

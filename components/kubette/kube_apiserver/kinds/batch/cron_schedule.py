@@ -58,7 +58,8 @@ def _parse_range(part: str, low: int, high: int, names: dict[str, int]) -> None:
     span, *steps = part.split("/")
     ends = span.split("-")
     if ends[0] in ("*", "?"):
-        start, end = low, high
+        start = low
+        end = high
     else:
         start = _number(ends[0], names)
         if len(ends) > 2:

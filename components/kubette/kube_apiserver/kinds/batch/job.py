@@ -121,7 +121,8 @@ class JobStrategy(Strategy):
         return _generated_selector(obj) + super().validate_change(obj, old)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         errors = _completions_transition(spec, before) + spec["selector"].same_as(before["selector"])
         errors += job_template.validate_change(spec["template"], old, self.minor)
         for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
@@ -135,14 +136,17 @@ class JobStrategy(Strategy):
         return super().selectable_fields(obj) | {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)}
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         succeeded = status.get("succeeded") or 0
-        wanted, parallelism = spec.get("completions"), spec.get("parallelism")
+        wanted = spec.get("completions")
+        parallelism = spec.get("parallelism")
         if wanted is not None:
             completions = f"{succeeded}/{wanted}"
         else:
             completions = f"{succeeded}/1 of {parallelism}" if parallelism is not None and parallelism > 1 else f"{succeeded}/1"
-        started, finished = status.get("startTime"), status.get("completionTime")
+        started = status.get("startTime")
+        finished = status.get("completionTime")
         duration = ""
         if started:
             end = timestamps.parse_time(finished) if finished else now
@@ -152,19 +156,23 @@ class JobStrategy(Strategy):
 
 
 def _generated_labels(obj: Object) -> dict[str, str]:
-    uid, name = meta.uid(obj), meta.name(obj)
+    uid = meta.uid(obj)
+    name = meta.name(obj)
     return {_LEGACY_CONTROLLER_UID: uid, _LEGACY_JOB_NAME: name, _CONTROLLER_UID: uid, _JOB_NAME: name}
 
 
 def _generated_selector(obj: Object) -> Errors:
     """Whoever sends these labels himself would have the job count other pods."""
     spec = Field(obj)["spec"]
-    selector, labels, expected = spec["selector"], spec["template"]["metadata"]["labels"].otherwise({}), _generated_labels(obj)
+    selector = spec["selector"]
+    labels = spec["template"]["metadata"]["labels"].otherwise({})
+    expected = _generated_labels(obj)
     if spec["manualSelector"] or not selector.is_set:
         return []
     errors: Errors = []
     for name, value in expected.items():
-        label, why = labels.entry(name), f"must be '{value}'"
+        label = labels.entry(name)
+        why = f"must be '{value}'"
         if label.value != value:
             errors += label.showing(labels.value).invalid(why) if label.is_set else label.required(why)
     if not selector.check(object_meta.label_selector) and workload.unmatched(Field({"metadata": {"labels": expected}}), selector.value):
@@ -174,7 +182,8 @@ def _generated_selector(obj: Object) -> Errors:
 
 def _completions_transition(spec: Field, before: Field) -> Errors:
     """Indexed jobs can be made larger and smaller together with their parallelism."""
-    completions, parallelism = spec["completions"], spec["parallelism"]
+    completions = spec["completions"]
+    parallelism = spec["parallelism"]
     if spec["completionMode"].value != _INDEXED:
         return completions.same_as(before["completions"])
     if completions.value in (None, before["completions"].value, parallelism.value):
@@ -206,7 +215,8 @@ def job_spec(spec: Object, path: str) -> Errors:
 def _template(spec: Object, path: str) -> Errors:
     template = spec.get("template") or {}
     errors = pod_validation.pod_template(template, path)
-    policy, where = (template.get("spec") or {}).get("restartPolicy"), child(child(path, "spec"), "restartPolicy")
+    policy = (template.get("spec") or {}).get("restartPolicy")
+    where = child(child(path, "spec"), "restartPolicy")
     # The defaulted Always means that nothing was said: jobs have no default, and upstream says so.
     if policy in ("", "Always", None):
         errors.append(field_errors.required(where, 'valid values: "OnFailure", "Never"'))
@@ -232,7 +242,9 @@ def _completion_mode(spec: Object, path: str) -> Errors:
 
 
 def _indexed(spec: Object, path: str) -> Errors:
-    completions, parallelism, failed = spec.get("completions"), spec.get("parallelism") or 0, spec.get("maxFailedIndexes")
+    completions = spec.get("completions")
+    parallelism = spec.get("parallelism") or 0
+    failed = spec.get("maxFailedIndexes")
     errors: Errors = []
 
     def at_most(name: str, value: int, limit: int, why: str = "") -> None:
@@ -274,7 +286,8 @@ def _required_word(value: Any, path: str, supported: tuple[str, ...]) -> Errors:
 
 
 def _failure_policy(spec: Object, path: str) -> Errors:
-    rules, where = spec["podFailurePolicy"].get("rules") or [], child(path, "rules")
+    rules = spec["podFailurePolicy"].get("rules") or []
+    where = child(path, "rules")
     errors = [field_errors.too_many(where, len(rules), _RULES_MAX)] if len(rules) > _RULES_MAX else []
     pod = (spec.get("template") or {}).get("spec") or {}
     containers = {one.get("name") for one in [*(pod.get("containers") or []), *(pod.get("initContainers") or [])]}
@@ -288,14 +301,16 @@ def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -
         errors = [field_errors.invalid(child(path, "action"), "FailIndex", "requires the backoffLimitPerIndex to be set")]
     else:
         errors = _required_word(rule.get("action"), child(path, "action"), _ACTIONS)
-    codes, conditions = rule.get("onExitCodes"), rule.get("onPodConditions") or []
+    codes = rule.get("onExitCodes")
+    conditions = rule.get("onPodConditions") or []
     if codes is not None:
         errors += _exit_codes(codes, child(path, "onExitCodes"), containers)
     where = child(path, "onPodConditions")
     if len(conditions) > _CONDITION_PATTERNS_MAX:
         errors.append(field_errors.too_many(where, len(conditions), _CONDITION_PATTERNS_MAX))
     for index, condition in enumerate(conditions):
-        kind, at = condition.get("type") or "", child(where, index)
+        kind = condition.get("type") or ""
+        at = child(where, index)
         errors += [field_errors.invalid(child(at, "type"), kind, text) for text in names.qualified_name(kind)]
         errors += _required_word(condition.get("status"), child(at, "status"), ("False", "True", "Unknown"))
     if codes is not None and conditions:
@@ -311,7 +326,8 @@ def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
     if name is not None and name not in containers:
         text = "must be one of the container or initContainer names in the pod template"
         errors.append(field_errors.invalid(child(path, "containerName"), name, text))
-    values, where = requirement.get("values") or [], child(path, "values")
+    values = requirement.get("values") or []
+    where = child(path, "values")
     if not values:
         errors.append(field_errors.invalid(where, requirement.get("values"), "at least one value is required"))
     elif len(values) > _EXIT_CODES_MAX:
@@ -327,7 +343,8 @@ def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
 
 
 def _success_policy(spec: Object, path: str) -> Errors:
-    rules, where = spec["successPolicy"].get("rules") or [], child(path, "rules")
+    rules = spec["successPolicy"].get("rules") or []
+    where = child(path, "rules")
     if spec.get("completionMode") != _INDEXED:
         return [field_errors.invalid(path, spec["successPolicy"], "requires indexed completion mode")]
     errors: Errors = []
@@ -341,7 +358,8 @@ def _success_policy(spec: Object, path: str) -> Errors:
 
 
 def _success_rule(rule: Object, completions: int, path: str) -> Errors:
-    count, listed = rule.get("succeededCount"), rule.get("succeededIndexes")
+    count = rule.get("succeededCount")
+    listed = rule.get("succeededIndexes")
     if count is None and listed is None:
         return [field_errors.required(path, "at least one of succeededCount or succeededIndexes must be specified")]
     errors: Errors = []

@@ -18,7 +18,10 @@ Errors = Iterator[FieldError]
 
 STRICT_SINCE_MINOR = 32  # JobManagedBy is on
 _IMMUTABLE_START_TIME_SINCE_MINOR = 36  # only the wording changed
-COMPLETE, FAILED, SUCCEEDING, FAILING = "Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"
+COMPLETE = "Complete"
+FAILED = "Failed"
+SUCCEEDING = "SuccessCriteriaMet"
+FAILING = "FailureTarget"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +68,8 @@ def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
 
 
 def _uncounted(pods: Object | None, path: str) -> list[FieldError]:
-    errors, seen = [], set()
+    errors = []
+    seen = set()
     for name in ("succeeded", "failed"):
         for index, uid in enumerate((pods or {}).get(name, ())):
             where = child(child(path, name), index)
@@ -78,7 +82,8 @@ def _uncounted(pods: Object | None, path: str) -> list[FieldError]:
 
 
 def _outcome(change: _Change) -> Errors:
-    began, ended = change.new.get("startTime"), change.new.get("completionTime")
+    began = change.new.get("startTime")
+    ended = change.new.get("completionTime")
     for other in (FAILED, FAILING):
         if change.touches(COMPLETE, other) and change.has(COMPLETE) and change.has(other):
             yield change.invalid("conditions", f"cannot set Complete=True and {other}=true conditions")
@@ -105,7 +110,8 @@ def _finished(change: _Change) -> Errors:
 
 
 def _indexes(change: _Change) -> Errors:
-    completions, is_per_index = change.spec.get("completions"), "backoffLimitPerIndex" in change.spec
+    completions = change.spec.get("completions")
+    is_per_index = "backoffLimitPerIndex" in change.spec
     sets: dict[str, list[range]] = {"completedIndexes": [], "failedIndexes": []}
     for name in sets if completions is not None else ():
         try:
@@ -137,7 +143,9 @@ def _success(change: _Change) -> Errors:
 
 
 def _no_way_back(change: _Change) -> Errors:
-    new, old, spec = change.new, change.old, change.spec
+    new = change.new
+    old = change.old
+    spec = change.spec
     for condition in (FAILED, COMPLETE, FAILING):
         if change.had(condition) and not change.has(condition):
             yield change.invalid("conditions", f"cannot disable the terminal {condition}=True condition")

@@ -72,7 +72,8 @@ class CertificateSigningRequestStrategy(Strategy):
         restore(obj, old, "spec")
         if subresource not in ("approval", "status"):
             return
-        status, old_status = obj.setdefault("status", {}), old.get("status") or {}
+        status = obj.setdefault("status", {})
+        old_status = old.get("status") or {}
         if subresource == "approval":
             restore(status, old_status, "certificate")
         else:
@@ -88,8 +89,10 @@ class CertificateSigningRequestStrategy(Strategy):
 
     def validate_update(self, obj: Object, old: Object, subresource: str = "") -> Errors:
         errors = super().validate_update(obj, old, subresource)
-        status, before = Field(obj)["status"], cells.status(old)
-        conditions, certificate = status["conditions"].otherwise([]), status["certificate"].otherwise("")
+        status = Field(obj)["status"]
+        before = cells.status(old)
+        conditions = status["conditions"].otherwise([])
+        certificate = status["certificate"].otherwise("")
         errors += conditions.check(_conditions)
         if certificate.value != before.get("certificate", ""):
             errors += certificate.showing("<certificate data>").text(lambda _: _certificate_problems(certificate.value))
@@ -100,7 +103,10 @@ class CertificateSigningRequestStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        request, usages, signer, seconds = spec["request"], spec["usages"], spec["signerName"].otherwise(""), spec["expirationSeconds"]
+        request = spec["request"]
+        usages = spec["usages"]
+        signer = spec["signerName"].otherwise("")
+        seconds = spec["expirationSeconds"]
         errors = [error for text in _request_problems(request.value or "") for error in request.showing(request.value or None).invalid(text)]
         errors += [] if usages else usages.required()
         for index, usage in enumerate(usages):

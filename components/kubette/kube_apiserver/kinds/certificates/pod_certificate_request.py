@@ -25,7 +25,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
-_HOUR_S, _DAY_S = 3600, 86400
+_HOUR_S = 3600
+_DAY_S = 86400
 _REFRESH_MARGIN_S = 600
 _OUTCOMES = ("Issued", "Denied", "Failed")
 _UID = all_of(text(lambda uid: [] if uid else ["must not be empty"]), bytes_at_most(128))
@@ -127,7 +128,9 @@ def _issued(spec: Object, status: Field) -> Errors:
         return chain.invalid(why)
     if key != x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key():
         return chain.invalid("leaf certificate was not issued to the requested public key")
-    begin, end, longest = leaf.not_valid_before_utc.timestamp(), leaf.not_valid_after_utc.timestamp(), spec["maxExpirationSeconds"]
+    begin = leaf.not_valid_before_utc.timestamp()
+    end = leaf.not_valid_after_utc.timestamp()
+    longest = spec["maxExpirationSeconds"]
     if not _HOUR_S <= end - begin <= longest:
         bound = ">= 1 hour" if end - begin < _HOUR_S else f"<= spec.maxExpirationSeconds ({longest})"
         return chain.showing(int(end - begin) * 10**9).invalid(f"leaf certificate lifetime must be {bound}")

@@ -27,7 +27,8 @@ class ConfigMapStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         errors: Errors = []
-        data, binary = Field(obj)["data"].otherwise({}), Field(obj)["binaryData"].otherwise({})
+        data = Field(obj)["data"].otherwise({})
+        binary = Field(obj)["binaryData"].otherwise({})
         size = 0
         for name, value in data.value.items():
             key = data.entry(name).showing(name)

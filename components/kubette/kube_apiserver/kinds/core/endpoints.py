@@ -72,9 +72,11 @@ def _ips(endpoints: Object) -> list[Field]:
 
 
 def _endpoint_address(address: Object, path: str) -> Errors:
-    ip, where = address.get("ip", ""), child(path, "ip")
+    ip = address.get("ip", "")
+    where = child(path, "ip")
     errors = [] if field_checks.is_ip(ip) else [field_errors.invalid(where, ip, field_checks.NOT_AN_IP)]
-    host, node = address.get("hostname"), address.get("nodeName")
+    host = address.get("hostname")
+    node = address.get("nodeName")
     if host:
         errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
     if node is not None:

@@ -39,7 +39,8 @@ class EventStrategy(Strategy):
         return super().selectable_fields(obj) | {"source": str(source)}
 
     def validate_spec(self, obj: Object) -> Errors:
-        involved, namespace = (obj.get("involvedObject") or {}).get("namespace") or "", meta.namespace(obj)
+        involved = (obj.get("involvedObject") or {}).get("namespace") or ""
+        namespace = meta.namespace(obj)
         errors: Errors = []
         is_new = bool(obj.get("eventTime"))
         # Events of cluster-scoped objects live in the namespace default, newer ones also in kube-system.

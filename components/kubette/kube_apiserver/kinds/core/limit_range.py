@@ -31,7 +31,8 @@ class LimitRangeStrategy(Strategy):
         for item in (obj.get("spec") or {}).get("limits") or []:
             if item.get("type") != "Container":
                 continue
-            default, request = item.setdefault("default", {}), item.setdefault("defaultRequest", {})
+            default = item.setdefault("default", {})
+            request = item.setdefault("defaultRequest", {})
             for source, target in ((item.get("max"), default), (default, request), (item.get("min"), request)):
                 for name, amount in (source or {}).items():
                     target.setdefault(name, amount)
@@ -68,7 +69,8 @@ def _limit(item: Object, kind: str, path: str) -> Errors:
     check: Callable[[str, str], Errors] = resource_validation.container_resource if is_of_pods else resource_validation.standard_name
     amounts: dict[str, dict[str, Quantity]] = {}
     for field in _AMOUNTS:
-        found, where = item.get(field) or {}, child(path, field)
+        found = item.get(field) or {}
+        where = child(path, field)
         if kind == "Pod" and field in ("default", "defaultRequest"):
             if found:
                 errors.append(field_errors.forbidden(where, "may not be specified when `type` is 'Pod'"))
@@ -91,11 +93,13 @@ def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
             text = f"{less_text} {amounts[less]} is greater than {more_text} {amounts[more]}"
             shown = amounts[less if (less, field) == ("min", "default") else field]  # as upstream
             errors.append(field_errors.invalid(key(child(path, field), name), str(shown), text))
-    ratio, where = amounts.get("maxLimitRequestRatio"), key(child(path, "maxLimitRequestRatio"), name)
+    ratio = amounts.get("maxLimitRequestRatio")
+    where = key(child(path, "maxLimitRequestRatio"), name)
     if ratio is not None:
         if ratio < quantity.parse("1"):
             errors.append(field_errors.invalid(where, str(ratio), f"ratio {ratio} is less than 1"))
-        low, high = amounts.get("min"), amounts.get("max")
+        low = amounts.get("min")
+        high = amounts.get("max")
         if low and high is not None and ratio.nanos * low.nanos > high.nanos * 10**9:
             errors.append(field_errors.invalid(where, str(ratio), f"ratio {ratio} is greater than max/min = {high.nanos / low.nanos:f}"))
     return errors

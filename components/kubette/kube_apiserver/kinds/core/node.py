@@ -33,7 +33,8 @@ def _amounts(amounts: Object | None, path: str) -> Errors:
 
 
 def _addresses(found: list[Object] | None, path: str) -> Errors:
-    errors, seen = [], set()
+    errors = []
+    seen = set()
     for index, one in enumerate(found or ()):
         if (identity := (one.get("type"), one.get("address"))) in seen:
             errors.append(field_errors.duplicate(child(path, index), one))
@@ -77,7 +78,8 @@ class NodeStrategy(Strategy):
         return external.warning("this field is deprecated, and is unused by Kubernetes") if external else []
 
     def validate_spec(self, obj: Object) -> Errors:
-        node, seen = Field(obj), set()
+        node = Field(obj)
+        seen = set()
         errors: Errors = []
         for taint in node["spec"]["taints"].named_as(node["metadata"]["taints"]):
             errors += taint["key"].text(names.qualified_name)
@@ -96,7 +98,8 @@ class NodeStrategy(Strategy):
         return errors + node["status"].check(_RESOURCES)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         errors: Errors = []
         if before["podCIDRs"] and spec["podCIDRs"] != before["podCIDRs"]:
             errors += spec["podCIDRs"].forbidden('node updates may not change podCIDR except from "" to valid')

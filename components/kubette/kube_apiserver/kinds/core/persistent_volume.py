@@ -57,7 +57,8 @@ class PersistentVolumeStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        policy, affinity = spec["persistentVolumeReclaimPolicy"], spec["nodeAffinity"]
+        policy = spec["persistentVolumeReclaimPolicy"]
+        affinity = spec["nodeAffinity"]
         errors = spec["accessModes"].check(access_modes, "") + _capacity(spec["capacity"]) + policy.one_of(*_POLICIES)
         if affinity["required"].is_set:
             errors += affinity["required"].check(scheduling_validation.node_selector)
@@ -72,7 +73,8 @@ class PersistentVolumeStrategy(Strategy):
         return errors + spec["volumeMode"].if_set_one_of("Block", "Filesystem") + _attributes_class(spec)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         new, former = ({name: value for name, value in (one.value or {}).items() if name not in _COMMON} for one in (spec, before))
         errors: Errors = []
         if new != former:

@@ -42,7 +42,8 @@ def claim_spec(spec: Object, path: str) -> Errors:
     errors = access_modes(spec.get("accessModes"), child(path, "accessModes"))
     errors += object_meta.label_selector(spec.get("selector"), child(path, "selector"))
     # Upstream leaves `requests` out of the path.
-    storage, where = ((spec.get("resources") or {}).get("requests") or {}).get("storage"), field_errors.key(child(path, "resources"), "storage")
+    storage = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
+    where = field_errors.key(child(path, "resources"), "storage")
     if storage is None:
         errors.append(field_errors.required(where))
     elif quantity.parse(storage).nanos <= 0:
@@ -62,7 +63,8 @@ def _class_name(name: str | None, path: str) -> Errors:
 
 def _data_source(source: Object, path: str) -> Errors:
     errors = [field_errors.required(child(path, name)) for name in ("name", "kind") if not source.get(name)]
-    group, namespace = source.get("apiGroup") or "", source.get("namespace") or ""
+    group = source.get("apiGroup") or ""
+    namespace = source.get("namespace") or ""
     if not group and source.get("kind") != "PersistentVolumeClaim":
         text = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
         errors.append(field_errors.invalid(path, source.get("kind") or "", text))
@@ -79,7 +81,8 @@ _CLAIM_TEXT = "spec is immutable after creation except resources.requests and vo
 
 def _normalize_sources(spec: Object) -> None:
     """`dataSource` and `dataSourceRef` are two spellings of one field. The older one only knows claims and snapshots, and forgets all else."""
-    source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
+    source = spec.get("dataSource")
+    reference = spec.get("dataSourceRef")
     if source is not None and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
         source = None
         del spec["dataSource"]
@@ -167,7 +170,8 @@ class PersistentVolumeClaimStrategy(Strategy):
         return Field(obj)["spec"].check_struct(claim_spec)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new, former = copy(obj.get("spec") or {}), copy(old.get("spec") or {})
+        new = copy(obj.get("spec") or {})
+        former = copy(old.get("spec") or {})
         if (old.get("status") or {}).get("phase") == "Bound":
             # The volume may be resized, and changed in what its driver calls a class.
             for spec in (new, former):
@@ -180,7 +184,8 @@ class PersistentVolumeClaimStrategy(Strategy):
             restore(new, former, "storageClassName")
         wanted = Field(obj)["spec"]
         errors = [] if new == former else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
-        before, after = _requested(old), _requested(obj)
+        before = _requested(old)
+        after = _requested(obj)
         if after < before and self.minor < _RECOVERY_SINCE_MINOR:
             errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than previous value")
         elif after < before and after <= quantity.parse(_capacity(old)):
@@ -206,7 +211,8 @@ class PersistentVolumeClaimStrategy(Strategy):
         return Field(obj)["status"].check(_STATUS)
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         bound = bool(spec.get("volumeName"))
         return [
             cells.name(obj),

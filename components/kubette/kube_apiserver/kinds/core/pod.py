@@ -117,7 +117,8 @@ class PodStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> list[FieldError]:
         pod = Field(obj)
-        spec, annotations = pod["spec"].otherwise({}), pod["metadata"]["annotations"]
+        spec = pod["spec"].otherwise({})
+        annotations = pod["metadata"]["annotations"]
         errors = spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
@@ -145,13 +146,16 @@ class PodStrategy(Strategy):
         return [] if is_as_it_was else super().validate_change(obj, old)
 
     def validate_transition(self, obj: Object, old: Object) -> list[FieldError]:
-        new_spec, old_spec = obj.get("spec") or {}, old.get("spec") or {}
+        new_spec = obj.get("spec") or {}
+        old_spec = old.get("spec") or {}
         if new_spec == old_spec:
             return []
         errors: list[FieldError] = []
-        spec, allowed = Field(obj)["spec"], copy(new_spec)
+        spec = Field(obj)["spec"]
+        allowed = copy(new_spec)
         for name in ("containers", "initContainers"):
-            new_list, old_list = allowed.get(name) or [], old_spec.get(name) or []
+            new_list = allowed.get(name) or []
+            old_list = old_spec.get(name) or []
             if len(new_list) != len(old_list):
                 return spec[name].forbidden("pod updates may not add or remove containers")
             errors += [error for one in spec[name] if not one["image"] for error in one["image"].required()]
@@ -194,7 +198,8 @@ class PodStrategy(Strategy):
         return fields
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         text = pod_status_text.pod_text(obj, now, self.minor)
         pod_ips = status.get("podIPs") or []
         address = pod_ips[0].get("ip") if pod_ips else status.get("podIP")
@@ -214,7 +219,8 @@ class PodStrategy(Strategy):
         ]
 
     def row(self, obj: Object, now: float) -> Object:
-        row, phase = super().row(obj, now), cells.status(obj).get("phase")
+        row = super().row(obj, now)
+        phase = cells.status(obj).get("phase")
         if phase in ("Succeeded", "Failed"):
             message = "The pod failed." if phase == "Failed" else "The pod has completed successfully."
             row["conditions"] = [{"type": "Completed", "status": "True", "reason": phase, "message": message}]

@@ -52,7 +52,8 @@ def _keep_observed_generation(new: Object, old: Object) -> None:
 
 
 def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) -> Errors:
-    spec, before = old.get("spec") or {}, old.get("status") or {}
+    spec = old.get("spec") or {}
+    before = old.get("status") or {}
     errors = rules.struct(conditions=rules.each(_condition))(status, path)
     if status.get("nominatedNodeName") != before.get("nominatedNodeName"):
         errors += rules.struct(nominatedNodeName=rules.optional(rules.SUBDOMAIN))(status, path)
@@ -130,9 +131,11 @@ def _may_restart(spec: Object, listed_in: str, name: str | None, exit_code: int)
 
 def _claims(statuses: list[Object], spec: Object, path: str) -> Errors:
     errors: Errors = []
-    wanted, seen = {one.get("name") for one in spec.get("resourceClaims", ())}, set()
+    wanted = {one.get("name") for one in spec.get("resourceClaims", ())}
+    seen = set()
     for index, one in enumerate(statuses):
-        name, where = one.get("name", ""), child(path, index)
+        name = one.get("name", "")
+        where = child(path, index)
         if name not in wanted:
             errors.append(field_errors.invalid(child(where, "name"), name, "must match the name of an entry in `spec.resourceClaims`"))
         if name in seen:

@@ -20,7 +20,8 @@ class PodText(NamedTuple):
 
 
 def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
-    spec, status = pod.get("spec") or {}, pod.get("status") or {}
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     init_specs = {one.get("name"): one for one in spec.get("initContainers") or []}
     sidecars = {name for name, one in init_specs.items() if one.get("restartPolicy") == "Always"}
     total = len(spec.get("containers") or []) + len(sidecars)
@@ -40,7 +41,8 @@ def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
             sidecar_restarts += int(container.get("restartCount") or 0)
             last_sidecar_restart = max(last_sidecar_restart, _last_finished(container))
         state = container.get("state") or {}
-        terminated, waiting = state.get("terminated"), state.get("waiting")
+        terminated = state.get("terminated")
+        waiting = state.get("waiting")
         if terminated is not None and not terminated.get("exitCode"):
             continue
         if is_sidecar and container.get("started"):
@@ -56,14 +58,16 @@ def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
         break
 
     if not initializing or meta.is_condition_true(pod, "Initialized"):
-        restarts, last_restart = sidecar_restarts, last_sidecar_restart
+        restarts = sidecar_restarts
+        last_restart = last_sidecar_restart
         has_running = False
         failure = ""
         for container in reversed(status.get("containerStatuses") or []):
             restarts += int(container.get("restartCount") or 0)
             last_restart = max(last_restart, _last_finished(container))
             state = container.get("state") or {}
-            terminated, waiting = state.get("terminated"), state.get("waiting")
+            terminated = state.get("terminated")
+            waiting = state.get("waiting")
             if waiting is not None and waiting.get("reason"):
                 reason = waiting["reason"]
             elif terminated is not None:

@@ -35,7 +35,8 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        selector, template = spec["selector"], spec["template"]
+        selector = spec["selector"]
+        template = spec["template"]
         errors = spec["minReadySeconds"].not_negative() + ([] if selector else selector.required()) + spec["replicas"].not_negative()
         if not template.is_set:
             return errors + template.required()
@@ -46,7 +47,8 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         return []
 
     def cells(self, obj: Object, now: float) -> list[Any]:
-        spec, status = cells.spec(obj), cells.status(obj)
+        spec = cells.spec(obj)
+        status = cells.status(obj)
         template = spec.get("template") or {}
         counts = [spec.get("replicas") or 0, status.get("replicas") or 0, status.get("readyReplicas") or 0]
         return [cells.name(obj), *counts, cells.age(obj, now), *cells.containers(template), cells.labels(spec.get("selector"))]

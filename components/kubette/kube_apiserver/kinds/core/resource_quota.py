@@ -57,7 +57,8 @@ class ResourceQuotaStrategy(Strategy):
         return [error for error in super().validate_change(obj, old) if str(error) not in tolerated]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         return spec["scopes"].same_as(before["scopes"])
 
     def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
@@ -69,7 +70,8 @@ class ResourceQuotaStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)
-        hard, used = status.get("hard") or {}, status.get("used") or {}
+        hard = status.get("hard") or {}
+        used = status.get("used") or {}
         shown = {resource: f"{resource}: {used.get(resource, '0')}/{hard[resource]}" for resource in sorted(hard)}
         requests = ", ".join(text for resource, text in shown.items() if not resource.startswith("limits."))
         limits = ", ".join(text for resource, text in shown.items() if resource.startswith("limits."))
@@ -107,7 +109,9 @@ def _selector(spec: Field, hard: set[str]) -> Errors:
         {"ScopeName": one["scopeName"].value or "", "Operator": one["operator"].value or "", "Values": one["values"].value} for one in expressions
     ]
     for expression in (one.named_as(expressions) for one in expressions):
-        scope, operator, values = expression["scopeName"].otherwise(""), expression["operator"].otherwise(""), expression["values"]
+        scope = expression["scopeName"].otherwise("")
+        operator = expression["operator"].otherwise("")
+        values = expression["values"]
         if scope.value not in _SCOPES:
             errors += scope.invalid("unsupported scope")
         elif not hard <= _SCOPES[scope.value]:

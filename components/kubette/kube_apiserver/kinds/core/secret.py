@@ -57,7 +57,8 @@ class SecretStrategy(Strategy):
                 data[name] = base64.b64encode(value.encode()).decode()
 
     def validate_spec(self, obj: Object) -> Errors:
-        data, kind = Field(obj)["data"].otherwise({}), obj.get("type")
+        data = Field(obj)["data"].otherwise({})
+        kind = obj.get("type")
         errors: Errors = []
         size = 0
         for name, value in data.value.items():

@@ -80,9 +80,11 @@ class ServiceStrategy(Strategy):
         return service_validation.warnings(obj, self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         errors: Errors = []
-        types, address = (spec["type"].value, before["type"].value), spec["clusterIP"].value
+        types = (spec["type"].value, before["type"].value)
+        address = spec["clusterIP"].value
         if "ExternalName" not in types and before["clusterIP"] and address != before["clusterIP"].value:
             if address == "None" or field_checks.is_ip(address):
                 errors += spec["clusterIPs"].otherwise([]).named_as(spec["clusterIPs"][0]).invalid("may not change once set")

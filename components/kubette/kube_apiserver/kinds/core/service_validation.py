@@ -32,7 +32,9 @@ _TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
 
 def service(obj: Object) -> Errors:
     spec = Field(obj)["spec"]
-    kind, headless, ports = spec["type"].value, spec["clusterIP"].value == "None", spec["ports"]
+    kind = spec["type"].value
+    headless = spec["clusterIP"].value == "None"
+    ports = spec["ports"]
     errors = ports.required() if not ports and not headless and kind != "ExternalName" else []
     if headless and kind in NEEDS_NODE_PORT:
         errors += spec["clusterIP"].named_as(spec["clusterIPs"][0]).invalid(f"may not be set to 'None' for {kind} services")
@@ -111,7 +113,9 @@ def _ports(ports: Field) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for port in ports:
-        name, number, protocol = port["name"], port["port"].otherwise(0), port["appProtocol"]
+        name = port["name"]
+        number = port["port"].otherwise(0)
+        protocol = port["appProtocol"]
         if name:
             errors += name.text(names.dns1123_label) + (name.duplicate() if name.value in seen else [])
             seen.add(name.value)
@@ -157,7 +161,10 @@ def _affinity(spec: Field) -> Errors:
 def _cluster_ips(spec: Field) -> Errors:
     """The addresses and their families. Clusters have one stack here."""
     errors: Errors = []
-    first, ips, families, policy = spec["clusterIP"], spec["clusterIPs"].otherwise([]), spec["ipFamilies"], spec["ipFamilyPolicy"]
+    first = spec["clusterIP"]
+    ips = spec["clusterIPs"].otherwise([])
+    families = spec["ipFamilies"]
+    policy = spec["ipFamilyPolicy"]
     if ips and not first:
         errors += ips.invalid("must be empty when `clusterIP` is not specified")
     elif ips and ips[0].value != first.value:

@@ -42,7 +42,8 @@ class EndpointSliceStrategy(Strategy):
         return Field(obj)["spec"]["addressType"].warning("FQDN endpoints are deprecated") if obj.get("addressType") == "FQDN" else []
 
     def validate_spec(self, obj: Object) -> Errors:
-        family, endpoints = Field(obj)["addressType"], Field(obj)["endpoints"]
+        family = Field(obj)["addressType"]
+        endpoints = Field(obj)["endpoints"]
         errors = family.check(field_checks.one_of, ("FQDN", "IPv4", "IPv6")) + endpoints.check(at_most(_ENDPOINTS_MAX))
         for endpoint in endpoints:
             errors += _endpoint(endpoint.value, family.value, endpoint.path)
@@ -77,7 +78,8 @@ class EndpointSliceStrategy(Strategy):
 
 
 def _endpoint(endpoint: Object, family: Any, path: str) -> Errors:
-    where, addresses = child(path, "addresses"), endpoint.get("addresses") or []
+    where = child(path, "addresses")
+    addresses = endpoint.get("addresses") or []
     errors: Errors = []
     if not addresses:
         errors.append(field_errors.required(where, "must contain at least 1 address"))
@@ -88,7 +90,9 @@ def _endpoint(endpoint: Object, family: Any, path: str) -> Errors:
             errors += [field_errors.invalid(child(where, index), address, text) for text in names.dns1123_subdomain(address)]
         elif family in ("IPv4", "IPv6"):
             errors += _ip_of_family(address, family, where, index)
-    node, host, hints = endpoint.get("nodeName"), endpoint.get("hostname"), endpoint.get("hints") or {}
+    node = endpoint.get("nodeName")
+    host = endpoint.get("hostname")
+    hints = endpoint.get("hints") or {}
     if node is not None:
         errors += [field_errors.invalid(child(path, "nodeName"), node, text) for text in names.dns1123_subdomain(node)]
     if host is not None:

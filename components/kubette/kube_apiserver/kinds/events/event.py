@@ -45,7 +45,8 @@ class EventStrategy(event.EventStrategy):
         return errors + [error for one in of_old if one for error in one.showing("").invalid("needs to be unset")]
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        new, before = Field(obj), Field(old)
+        new = Field(obj)
+        before = Field(old)
 
         def kept(name: str, zero: Any, called: str = "") -> Errors:
             return new[called or name].showing(obj.get(name) or zero).same_as(before[name].showing(old.get(name) or zero))

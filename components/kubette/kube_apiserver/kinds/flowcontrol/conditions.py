@@ -8,9 +8,11 @@ from kubette.kube_apiserver.kinds.shared import rules
 
 
 def _conditions(found: list[dict[str, Any]] | None, path: str) -> list[FieldError]:
-    errors, seen = [], set()
+    errors = []
+    seen = set()
     for index, condition in enumerate(found or ()):
-        kind, where = condition.get("type", ""), child(child(path, index), "type")
+        kind = condition.get("type", "")
+        where = child(child(path, index), "type")
         if kind in seen:
             errors.append(field_errors.duplicate(where, kind))
         seen.add(kind)

@@ -11,7 +11,8 @@ from kubette.kube_apiserver.kinds.strategy import Object, Strategy
 
 Errors = list[FieldError]
 
-_DEFAULT_PRECEDENCE, _PRECEDENCE_MAX = 1000, 10_000
+_DEFAULT_PRECEDENCE = 1000
+_PRECEDENCE_MAX = 10_000
 _VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch")
 _SUBJECTS = {"Group": "group", "ServiceAccount": "serviceAccount", "User": "user"}
 
@@ -27,7 +28,9 @@ class FlowSchemaStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        precedence, method, level = spec["matchingPrecedence"].otherwise(0), spec["distinguisherMethod"], spec["priorityLevelConfiguration"]["name"]
+        precedence = spec["matchingPrecedence"].otherwise(0)
+        method = spec["distinguisherMethod"]
+        level = spec["priorityLevelConfiguration"]["name"]
         errors = precedence.invalid("must be a positive value") if precedence.value <= 0 else []
         if precedence.value > _PRECEDENCE_MAX:
             errors += precedence.invalid(f"must not be greater than {_PRECEDENCE_MAX}")
@@ -43,7 +46,8 @@ class FlowSchemaStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
-        method, dangling = spec.get("distinguisherMethod") or {}, meta.condition(obj, "Dangling")
+        method = spec.get("distinguisherMethod") or {}
+        dangling = meta.condition(obj, "Dangling")
         level = (spec.get("priorityLevelConfiguration") or {}).get("name") or ""
         missing = "?" if dangling is None else str(dangling.get("status"))
         return [cells.name(obj), level, spec.get("matchingPrecedence") or 0, method.get("type") or "<none>", cells.age(obj, now), missing]
@@ -73,7 +77,8 @@ def _subject(subject: Object, path: str) -> Errors:
         if other != kind and subject.get(field) is not None:
             errors.append(field_errors.forbidden(child(path, field), f"{field} is forbidden when subject kind is not '{other}'"))
     field = _SUBJECTS[kind]
-    found, where = subject.get(field), child(path, field)
+    found = subject.get(field)
+    where = child(path, field)
     if found is None:
         return [*errors, field_errors.required(where, f"{field} is required when subject kind is '{kind}'")]
     name = found.get("name") or ""
@@ -91,7 +96,8 @@ def _subject(subject: Object, path: str) -> Errors:
 
 
 def _verbs(rule: Object, path: str) -> Errors:
-    verbs, where = rule.get("verbs") or [], child(path, "verbs")
+    verbs = rule.get("verbs") or []
+    where = child(path, "verbs")
     if not verbs:
         return [field_errors.required(where, "verbs must contain at least one value")]
     if "*" in verbs:
@@ -102,12 +108,14 @@ def _verbs(rule: Object, path: str) -> Errors:
 def _resource_rule(rule: Object, path: str) -> Errors:
     errors = _verbs(rule, path)
     for field, what, others in (("apiGroups", "api group", "api groups"), ("resources", "resource", "resources")):
-        values, where = rule.get(field) or [], child(path, field)
+        values = rule.get(field) or []
+        where = child(path, field)
         if not values:
             errors.append(field_errors.required(where, f"resource rules must supply at least one {what}"))
         elif "*" in values and len(values) > 1:
             errors.append(field_errors.invalid(where, values, f"if '*' is present, must not specify other {others}"))
-    namespaces, where = rule.get("namespaces") or [], child(path, "namespaces")
+    namespaces = rule.get("namespaces") or []
+    where = child(path, "namespaces")
     if not namespaces and not rule.get("clusterScope"):
         errors.append(field_errors.required(where, "resource rules that are not cluster scoped must supply at least one namespace"))
     elif "*" in namespaces:
@@ -121,7 +129,8 @@ def _resource_rule(rule: Object, path: str) -> Errors:
 
 def _url_rule(rule: Object, path: str) -> Errors:
     errors = _verbs(rule, path)
-    urls, where = rule.get("nonResourceURLs") or [], child(path, "nonResourceURLs")
+    urls = rule.get("nonResourceURLs") or []
+    where = child(path, "nonResourceURLs")
     if not urls:
         return [*errors, field_errors.required(where, "nonResourceURLs must contain at least one value")]
     if "*" in urls:

@@ -35,7 +35,9 @@ class PriorityLevelConfigurationStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        kind, limited, exempt = spec["type"].otherwise(""), spec["limited"], spec["exempt"]
+        kind = spec["type"].otherwise("")
+        limited = spec["limited"]
+        exempt = spec["exempt"]
         if wrong := kind.one_of("Exempt", "Limited"):
             return wrong
         if (meta.name(obj) == "exempt") != (kind.value == "Exempt"):
@@ -59,7 +61,8 @@ class PriorityLevelConfigurationStrategy(Strategy):
 
 def _shares(found: Object, path: str, least: int = 0) -> Errors:
     errors: Errors = []
-    shares, lendable = found.get("nominalConcurrencyShares") or 0, found.get("lendablePercent") or 0
+    shares = found.get("nominalConcurrencyShares") or 0
+    lendable = found.get("lendablePercent") or 0
     if shares < least:
         errors.append(field_errors.invalid(child(path, "nominalConcurrencyShares"), shares, "must be a non-negative integer"))
     if not 0 <= lendable <= 100:
@@ -69,8 +72,10 @@ def _shares(found: Object, path: str, least: int = 0) -> Errors:
 
 def _limited(limited: Object, path: str) -> Errors:
     errors = _shares(limited, path)
-    response, where = limited.get("limitResponse") or {}, child(path, "limitResponse")
-    kind, queuing = response.get("type") or "", response.get("queuing")
+    response = limited.get("limitResponse") or {}
+    where = child(path, "limitResponse")
+    kind = response.get("type") or ""
+    queuing = response.get("queuing")
     if kind == "Reject":
         if queuing is not None:
             errors.append(field_errors.forbidden(child(where, "queuing"), "must be nil if limited.limitResponse.type is not Limited"))
@@ -91,7 +96,8 @@ def _queuing(queuing: Object, path: str) -> Errors:
     errors: Errors = []
     values: dict[str, Any] = {name: queuing.get(name) or 0 for name in ("queueLengthLimit", "queues", "handSize")}
     errors += [field_errors.invalid(child(path, name), value, "must be positive") for name, value in values.items() if value <= 0]
-    queues, hand = values["queues"], values["handSize"]
+    queues = values["queues"]
+    hand = values["handSize"]
     if queues > _QUEUES_MAX:
         errors.append(field_errors.invalid(child(path, "queues"), queues, f"must not be greater than {_QUEUES_MAX}"))
     if queues > 0 and hand > queues:

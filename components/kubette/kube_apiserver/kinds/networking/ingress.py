@@ -26,7 +26,8 @@ class IngressStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        backend, class_name = spec["defaultBackend"], spec["ingressClassName"]
+        backend = spec["defaultBackend"]
+        class_name = spec["ingressClassName"]
         errors = backend.check(_backend, self.minor) if backend.is_set else []
         if not spec["rules"] and not backend.is_set:
             errors += spec["rules"].named_as(spec).invalid("either `defaultBackend` or `rules` must be specified")
@@ -77,11 +78,13 @@ def _http_paths(paths: list[Object], where: str, minor: int) -> Errors:
 
 
 def _backend(backend: Object, path: str, minor: int) -> Errors:
-    service, resource = backend.get("service"), backend.get("resource")
+    service = backend.get("service")
+    resource = backend.get("resource")
     if service is not None and resource is not None:
         return [field_errors.invalid(path, "", "cannot set both resource and service backends")]
     if resource is not None:
-        where, group = child(path, "resource"), resource.get("apiGroup")
+        where = child(path, "resource")
+        group = resource.get("apiGroup")
         found: Errors = []
         if group is not None:
             found += [field_errors.invalid(child(where, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]

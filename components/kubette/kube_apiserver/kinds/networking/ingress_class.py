@@ -25,13 +25,15 @@ class IngressClassStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        controller, parameters = spec["controller"].otherwise(""), spec["parameters"]
+        controller = spec["controller"].otherwise("")
+        parameters = spec["parameters"]
         errors = [field_errors.too_long(controller.path, _CONTROLLER_LENGTH_MAX)] if len(controller.value) > _CONTROLLER_LENGTH_MAX else []
         errors += controller.check(field_checks.domain_prefixed_path)
         return errors + (parameters.check(_class_parameters) if parameters.is_set else [])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         return spec["controller"].otherwise("").same_as(before["controller"].otherwise(""))
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
@@ -52,7 +54,9 @@ class IngressClassStrategy(Strategy):
 
 
 def _class_parameters(reference: Object, path: str) -> Errors:
-    group, scope, namespace = reference.get("apiGroup"), reference.get("scope"), reference.get("namespace")
+    group = reference.get("apiGroup")
+    scope = reference.get("scope")
+    namespace = reference.get("namespace")
     errors = [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)] if group is not None else []
     for name in ("kind", "name"):
         value = reference.get(name) or ""

@@ -34,7 +34,8 @@ class IPAddressStrategy(Strategy):
         return errors + (parent["namespace"].check(field_checks.segment) if parent["namespace"] else [])
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         return spec["parentRef"].same_as(before["parentRef"])
 
     def cells(self, obj: Object, now: float) -> list[Any]:

@@ -56,7 +56,9 @@ def _cidrs(policy: Object) -> list[Field]:
 
 def _policy_port(port: Object, path: str) -> Errors:
     errors: Errors = []
-    number, end, where = port.get("port"), port.get("endPort"), child(path, "endPort")
+    number = port.get("port")
+    end = port.get("endPort")
+    where = child(path, "endPort")
     if port.get("protocol") not in field_checks.PROTOCOLS:
         errors.append(field_errors.not_supported(child(path, "protocol"), port.get("protocol"), ("TCP", "UDP", "SCTP")))
     if end is not None:

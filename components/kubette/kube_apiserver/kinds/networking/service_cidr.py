@@ -33,7 +33,8 @@ class ServiceCIDRStrategy(Strategy):
 
     def validate_change(self, obj: Object, old: Object) -> Errors:
         """A range of the other family may be added."""
-        cidrs, before = Field(obj)["spec"]["cidrs"], Field(old)["spec"]["cidrs"]
+        cidrs = Field(obj)["spec"]["cidrs"]
+        before = Field(old)["spec"]["cidrs"]
         if len(cidrs.value or ()) not in (len(before.value), 2):
             return cidrs.same_as(before)
         errors = [error for cidr, former in zip(cidrs, before, strict=False) for error in cidr.same_as(former)]

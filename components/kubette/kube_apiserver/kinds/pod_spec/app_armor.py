@@ -51,7 +51,8 @@ def _contradictions(found: dict[str, str], spec: Object, containers: list[tuple[
     of_pod = (spec.get("securityContext") or {}).get("appArmorProfile")
     errors: Errors = []
     for path, container in containers:
-        text, where = found.get(_PREFIX + str(container.get("name"))), child(path, "securityContext.appArmorProfile")
+        text = found.get(_PREFIX + str(container.get("name")))
+        where = child(path, "securityContext.appArmorProfile")
         profile = (container.get("securityContext") or {}).get("appArmorProfile") or of_pod
         if profile is None or text is None:
             continue

@@ -89,7 +89,8 @@ def containers(spec: Object, volumes: dict[str, Object], path: str) -> Errors:
     """All three lists: their names share one namespace."""
     errors: Errors = []
     seen: set[str] = set()
-    where, found = child(path, "containers"), spec.get("containers") or []
+    where = child(path, "containers")
+    found = spec.get("containers") or []
     if not found:
         errors.append(field_errors.required(where))
     for index, container in enumerate(found):
@@ -167,7 +168,9 @@ def untrimmed_images(spec: Object, path: str) -> Errors:
 
 def _restart_policy(container: Object, path: str) -> Errors:
     """A container's own policy, and rules by exit code that go before it."""
-    policy, rules, supported = container.get("restartPolicy"), container.get("restartPolicyRules") or [], ("Always", "Never", "OnFailure")
+    policy = container.get("restartPolicy")
+    rules = container.get("restartPolicyRules") or []
+    supported = ("Always", "Never", "OnFailure")
     errors: Errors = []
     if policy is None:
         if not rules:
@@ -179,7 +182,8 @@ def _restart_policy(container: Object, path: str) -> Errors:
     if len(rules) > _RESTART_RULES_MAX:
         errors.append(field_errors.too_many(where, len(rules), _RESTART_RULES_MAX))
     for index, rule in enumerate(rules):
-        at, codes = child(where, index), rule.get("exitCodes")
+        at = child(where, index)
+        codes = rule.get("exitCodes")
         if rule.get("action") not in _RESTART_ACTIONS:
             errors.append(field_errors.not_supported(child(at, "action"), rule.get("action") or "", _RESTART_ACTIONS))
         if codes is None:
@@ -213,7 +217,8 @@ def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Er
     errors: Errors = []
     seen: set[Any] = set()
     for index, policy in enumerate(policies):
-        resource, restart = policy.get("resourceName") or "", policy.get("restartPolicy") or ""
+        resource = policy.get("resourceName") or ""
+        restart = policy.get("restartPolicy") or ""
         if resource in seen:
             errors.append(field_errors.duplicate(child(path, index), resource))
         seen.add(resource)
@@ -264,14 +269,16 @@ def ephemeral_containers(pod: Object, old: Object) -> Errors:
 def _life(container: Object, path: str, spec: Object) -> Errors:
     """Of containers that run as long as the pod."""
     errors: Errors = []
-    grace, lifecycle = spec.get("terminationGracePeriodSeconds"), container.get("lifecycle") or {}
+    grace = spec.get("terminationGracePeriodSeconds")
+    lifecycle = container.get("lifecycle") or {}
     for hook in ("postStart", "preStop"):
         if lifecycle.get(hook) is not None:
             errors += _handler(lifecycle[hook], child(path, f"lifecycle.{hook}"), grace)
     if lifecycle.get("stopSignal") is not None:
         errors += _stop_signal(lifecycle["stopSignal"], (spec.get("os") or {}).get("name"), child(path, "lifecycle.stopSignal"))
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
-        probe, where = container.get(name), child(path, name)
+        probe = container.get(name)
+        where = child(path, name)
         if probe is None:
             continue
         errors += _probe(probe, where, grace)
@@ -306,7 +313,8 @@ def _handler(handler: Object, path: str, grace: Any) -> Errors:
     if not kinds:
         return [field_errors.required(path, "must specify a handler type")]
     errors: Errors = []
-    action, where = handler[kinds[0]], child(path, kinds[0])
+    action = handler[kinds[0]]
+    where = child(path, kinds[0])
     match kinds[0]:
         case "exec":
             if not action.get("command"):

@@ -36,7 +36,9 @@ _BYTES = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "
 
 
 def field(reference: Object, supported: tuple[str, ...], path: str) -> Errors:
-    version, wanted, where = reference.get("apiVersion") or "", str(reference.get("fieldPath") or ""), child(path, "fieldPath")
+    version = reference.get("apiVersion") or ""
+    wanted = str(reference.get("fieldPath") or "")
+    where = child(path, "fieldPath")
     if not version:
         return [field_errors.required(child(path, "apiVersion"))]
     if not wanted:
@@ -76,7 +78,8 @@ def _divisor(wanted: str, divisor: Any, path: str) -> Errors:
         text = "only divisor's values 1m and 1 are supported with the cpu resource"
     elif wanted in _RESOURCES or wanted.startswith(_HUGE_PAGES):
         what = "hugepages" if wanted.startswith(_HUGE_PAGES) else "memory" if wanted.endswith(".memory") else "local ephemeral storage"
-        supported, text = _BYTES, f"only divisor's values {', '.join(_BYTES)} are supported with the {what} resource"
+        supported = _BYTES
+        text = f"only divisor's values {', '.join(_BYTES)} are supported with the {what} resource"
     else:
         return []
     return [] if str(quantity.parse(divisor)) in supported else [field_errors.invalid(path, wanted, text)]

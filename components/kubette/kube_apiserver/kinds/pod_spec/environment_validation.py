@@ -36,7 +36,8 @@ def _env_source(variable: Object, source: Object, path: str) -> Errors:
     if len(kinds) > 1:
         errors.append(field_errors.invalid(path, "", "may not have more than one field specified at a time"))
     for kind in kinds:
-        reference, where = source[kind], child(path, kind)
+        reference = source[kind]
+        where = child(path, kind)
         if kind == "fieldRef":
             errors += downward_references.field(reference, downward_references.IN_VARIABLES, where)
         elif kind == "resourceFieldRef":

@@ -83,7 +83,8 @@ def _resource_claims(claims: list[Object], path: str) -> Errors:
     errors: Errors = []
     sources = ("resourceClaimName", "resourceClaimTemplateName")
     for index, claim in enumerate(claims):
-        where, name = child(path, index), claim.get("name") or ""
+        where = child(path, index)
+        name = claim.get("name") or ""
         if not name:
             errors.append(field_errors.required(child(where, "name")))
         elif name in [one.get("name") for one in claims[:index]]:
@@ -167,7 +168,8 @@ def _pull_secrets(found: list[Object], path: str) -> Errors:
 
 
 def _dns_config(spec: Object, path: str) -> Errors:
-    config, where = spec.get("dnsConfig"), child(path, "dnsConfig")
+    config = spec.get("dnsConfig")
+    where = child(path, "dnsConfig")
     errors: Errors = []
     if spec.get("dnsPolicy") == "None":
         if config is None:
@@ -176,7 +178,8 @@ def _dns_config(spec: Object, path: str) -> Errors:
             return [field_errors.required(child(where, "nameservers"), "must provide at least one DNS nameserver when `dnsPolicy` is None")]
     if not config:
         return errors
-    servers, searches = config.get("nameservers") or [], config.get("searches") or []
+    servers = config.get("nameservers") or []
+    searches = config.get("searches") or []
     if len(servers) > DNS_NAMESERVERS_MAX:
         text = f"must not have more than {DNS_NAMESERVERS_MAX} nameservers"
         errors.append(field_errors.invalid(child(where, "nameservers"), servers, text))

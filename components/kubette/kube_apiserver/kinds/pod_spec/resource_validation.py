@@ -40,7 +40,8 @@ def of_pod(spec: Object, path: str) -> Errors:
 def _consistency(spec: Object, resources: Object, path: str) -> Errors:
     """Containers ask for no more together than the pod does, and none may use more than the pod."""
     errors: Errors = []
-    requests, limits = resources.get("requests") or {}, resources.get("limits") or {}
+    requests = resources.get("requests") or {}
+    limits = resources.get("limits") or {}
     sums: dict[str, quantity.Quantity] = {}
     for container in spec.get("containers") or []:
         for name, amount in ((container.get("resources") or {}).get("requests") or {}).items():
@@ -60,12 +61,14 @@ def _consistency(spec: Object, resources: Object, path: str) -> Errors:
 def _requirements(resources: Object, path: str, check: Any) -> Errors:
     """Known names, nothing negative, requests within limits."""
     errors: Errors = []
-    limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    limits = resources.get("limits") or {}
+    requests = resources.get("requests") or {}
     for name, amount in limits.items():
         where = key(child(path, "limits"), name)
         errors += check(name, where) + field_checks.resource_amount(name, amount, where)
     for name, amount in requests.items():
-        where, limit = key(child(path, "requests"), name), limits.get(name)
+        where = key(child(path, "requests"), name)
+        limit = limits.get(name)
         errors += check(name, where) + field_checks.resource_amount(name, amount, where)
         shared = "/" not in name and not name.startswith(_HUGE_PAGES)
         if limit is None:
@@ -114,7 +117,9 @@ def _claims(found: list[Object], known: set[Any], path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, claim in enumerate(found):
-        where, name, request = child(path, index), claim.get("name") or "", claim.get("request") or ""
+        where = child(path, index)
+        name = claim.get("name") or ""
+        request = claim.get("request") or ""
         if not name:
             errors.append(field_errors.required(where))
             continue

@@ -15,7 +15,9 @@ def tolerations(found: list[Object], path: str) -> Errors:
     errors: Errors = []
     for index, toleration in enumerate(found):
         where = child(path, index)
-        name, operator, effect = toleration.get("key"), toleration.get("operator"), toleration.get("effect")
+        name = toleration.get("key")
+        operator = toleration.get("operator")
+        effect = toleration.get("effect")
         if name:
             errors += [field_errors.invalid(child(where, "key"), name, text) for text in names.qualified_name(name)]
         elif operator != "Exists":
@@ -44,7 +46,8 @@ def affinity(affinity: Object, path: str) -> Errors:
     errors: Errors = []
     node = affinity.get("nodeAffinity") or {}
     where = child(path, "nodeAffinity")
-    required, preferred = "requiredDuringSchedulingIgnoredDuringExecution", "preferredDuringSchedulingIgnoredDuringExecution"
+    required = "requiredDuringSchedulingIgnoredDuringExecution"
+    preferred = "preferredDuringSchedulingIgnoredDuringExecution"
     if node.get(required) is not None:
         errors += node_selector(node[required], child(where, required))
     for index, term in enumerate(node.get(preferred) or []):
@@ -52,7 +55,8 @@ def affinity(affinity: Object, path: str) -> Errors:
         errors += _weight(term.get("weight"), child(at, "weight"))
         errors += _node_selector_term(term.get("preference") or {}, child(at, "preference"))
     for kind in ("podAffinity", "podAntiAffinity"):
-        found, where = affinity.get(kind) or {}, child(path, kind)
+        found = affinity.get(kind) or {}
+        where = child(path, kind)
         for index, term in enumerate(found.get(required) or []):
             errors += _pod_affinity_term(term, child(child(where, required), index))
         for index, weighted in enumerate(found.get(preferred) or []):
@@ -78,7 +82,8 @@ def _node_selector_term(term: Object, path: str) -> Errors:
     errors: Errors = []
     for index, requirement in enumerate(term.get("matchExpressions") or []):
         where = child(child(path, "matchExpressions"), index)
-        operator, values = requirement.get("operator"), requirement.get("values") or []
+        operator = requirement.get("operator")
+        values = requirement.get("values") or []
         match operator:
             case "In" | "NotIn":
                 if not values:
@@ -122,7 +127,8 @@ def _pod_affinity_term(term: Object, path: str) -> Errors:
 def _label_keys(term: Object, path: str) -> Errors:
     """Labels of the new pod whose values other pods must have too, or must not."""
     errors: Errors = []
-    matched, mismatched = term.get("matchLabelKeys") or [], term.get("mismatchLabelKeys") or []
+    matched = term.get("matchLabelKeys") or []
+    mismatched = term.get("mismatchLabelKeys") or []
     for field, keys in (("matchLabelKeys", matched), ("mismatchLabelKeys", mismatched)):
         where = child(path, field)
         if keys and term.get("labelSelector") is None:

@@ -77,7 +77,8 @@ def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, one in enumerate(found):
-        name, where = one.get("name") or "", child(child(path, index), "name")
+        name = one.get("name") or ""
+        where = child(child(path, index), "name")
         if not name:
             errors.append(field_errors.required(where))
         elif len(name) > _SYSCTL_LENGTH_MAX or not re.match(_SYSCTL, name):
@@ -95,7 +96,9 @@ def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
 def _seccomp(profile: Object | None, path: str) -> Errors:
     if profile is None:
         return []
-    kind, local, where = profile.get("type") or "", profile.get("localhostProfile"), child(path, "localhostProfile")
+    kind = profile.get("type") or ""
+    local = profile.get("localhostProfile")
+    where = child(path, "localhostProfile")
     errors: Errors = []
     if not kind:
         errors.append(field_errors.required(child(path, "type"), "type is required when seccompProfile is set"))
@@ -112,7 +115,9 @@ def _seccomp(profile: Object | None, path: str) -> Errors:
 def _app_armor(profile: Object | None, path: str) -> Errors:
     if profile is None:
         return []
-    kind, local, where = profile.get("type") or "", profile.get("localhostProfile"), child(path, "localhostProfile")
+    kind = profile.get("type") or ""
+    local = profile.get("localhostProfile")
+    where = child(path, "localhostProfile")
     if not kind:
         return [field_errors.required(child(path, "type"), "type is required when appArmorProfile is set")]
     if kind not in _PROFILES:
@@ -131,7 +136,9 @@ def _windows(options: Object | None, path: str) -> Errors:
     """A manifest for Windows is right or wrong here too, though no node can run it."""
     options = options or {}
     errors: Errors = []
-    name, spec, user = (options.get(field) for field in ("gmsaCredentialSpecName", "gmsaCredentialSpec", "runAsUserName"))
+    name = options.get("gmsaCredentialSpecName")
+    spec = options.get("gmsaCredentialSpec")
+    user = options.get("runAsUserName")
     if name is not None:
         errors += [field_errors.invalid(child(path, "gmsaCredentialSpecName"), name, text) for text in names.dns1123_subdomain(name)]
     if spec == "":
@@ -153,7 +160,8 @@ def _user_problems(name: str) -> list[str]:
         return [" cannot be an empty string"]
     if name.count("\\") > 1:
         return [" cannot contain more than one backslash"]
-    user, odd = name.rpartition("\\")[2], '"/\\:;|=,+*?<>@[]'
+    user = name.rpartition("\\")[2]
+    odd = '"/\\:;|=,+*?<>@[]'
     problems = {
         "cannot be empty": not user,
         "length must not be longer than 104 characters": len(user) > 104,

@@ -21,7 +21,8 @@ _HOST_PATH_TYPES = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCr
 _CSI_DRIVER_LENGTH_MAX = 63
 _LUN_MAX = 255
 _PARTITION_MAX = 255
-_TOKEN_LIFE_S_MIN, _TOKEN_LIFE_S_MAX = 600, 2**32
+_TOKEN_LIFE_S_MIN = 600
+_TOKEN_LIFE_S_MAX = 2**32
 
 # Of each kind of source the fields it cannot do without. A reference to a secret, if there is one, names it.
 _REQUIRED: dict[str, tuple[str, ...]] = {
@@ -72,7 +73,8 @@ def source(holder: Object, path: str, *, persistent: bool = False) -> Errors:
     if not kinds:
         return [field_errors.required(path, "must specify a volume type")]
     name = kinds[0]
-    found, where = holder[name], child(path, _PATHS.get(name, name))
+    found = holder[name]
+    where = child(path, _PATHS.get(name, name))
     errors = [field_errors.required(child(where, field)) for field in _REQUIRED.get(name, ()) if not found.get(field)]
     secret = found.get("secretRef")
     if name in _NAMED_SECRET and secret is not None:
@@ -127,7 +129,8 @@ def _files(found: Object, path: str) -> Errors:
         if not item.get("path"):
             errors.append(field_errors.required(child(path, "path")))
         errors += _file_path(item.get("path") or "", child(path, "path"))
-        field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
+        field = item.get("fieldRef")
+        resource = item.get("resourceFieldRef")
         if field is not None:
             errors += downward_references.field(field, downward_references.IN_FILES, child(path, "fieldRef"))
             if resource is not None:
@@ -203,7 +206,8 @@ def _iscsi(found: Object, path: str) -> Errors:
 
 
 def _flocker(found: Object, path: str) -> Errors:
-    name, uuid = found.get("datasetName") or "", found.get("datasetUUID") or ""
+    name = found.get("datasetName") or ""
+    uuid = found.get("datasetUUID") or ""
     errors: Errors = []
     if not name and not uuid:
         errors.append(field_errors.required(path, "one of datasetName and datasetUUID is required"))
@@ -234,7 +238,8 @@ def _downward_api(found: Object, path: str) -> Errors:
 
 
 def _fibre_channel(found: Object, path: str) -> Errors:
-    targets, where = found.get("targetWWNs") or [], child(path, "targetWWNs")
+    targets = found.get("targetWWNs") or []
+    where = child(path, "targetWWNs")
     if not targets and not found.get("wwids"):
         return [field_errors.required(where, "must specify either targetWWNs or wwids, but not both")]
     errors: Errors = []
@@ -260,7 +265,9 @@ _AZURE_BLOB = "https://{account-name}.blob.core.windows.net/{container-name}/{di
 
 
 def _azure_disk(found: Object, path: str) -> Errors:
-    caching, kind, uri = found.get("cachingMode"), found.get("kind"), found.get("diskURI") or ""
+    caching = found.get("cachingMode")
+    kind = found.get("kind")
+    uri = found.get("diskURI") or ""
     errors: Errors = []
     if caching not in (None, "None", "ReadOnly", "ReadWrite"):
         errors.append(field_errors.not_supported(child(path, "cachingMode"), caching, ("None", "ReadOnly", "ReadWrite")))
@@ -303,13 +310,15 @@ def _csi_of_volume(found: Object, path: str) -> Errors:
         if secret is None:
             continue
         for part, check in (("name", names.dns1123_subdomain), ("namespace", names.dns1123_label)):
-            where, value = child(child(path, name), part), secret.get(part)
+            where = child(child(path, name), part)
+            value = secret.get(part)
             errors += [field_errors.invalid(where, value, text) for text in check(value)] if value else [field_errors.required(where)]
     return errors
 
 
 def _ephemeral(found: Object, path: str) -> Errors:
-    template, where = found.get("volumeClaimTemplate"), child(path, "volumeClaimTemplate")
+    template = found.get("volumeClaimTemplate")
+    where = child(path, "volumeClaimTemplate")
     if template is None:
         return [field_errors.required(where)]
     errors = object_meta.of_template(template.get("metadata") or {}, child(where, "metadata"))
@@ -317,12 +326,14 @@ def _ephemeral(found: Object, path: str) -> Errors:
 
 
 def _image(found: Object, path: str) -> Errors:
-    policy, supported = found.get("pullPolicy"), ("Always", "IfNotPresent", "Never")
+    policy = found.get("pullPolicy")
+    supported = ("Always", "IfNotPresent", "Never")
     return [] if policy in supported else [field_errors.not_supported(child(path, "pullPolicy"), policy or "", supported)]
 
 
 def _glusterfs_of_volume(found: Object, path: str) -> Errors:
-    namespace, where = found.get("endpointsNamespace"), child(path, "endpointsNamespace")
+    namespace = found.get("endpointsNamespace")
+    where = child(path, "endpointsNamespace")
     if namespace == "":
         return [field_errors.invalid(where, "", "if the endpointnamespace is set, it must be a valid namespace name")]
     return [field_errors.invalid(where, namespace, text) for text in names.dns1123_label(namespace)] if namespace else []
@@ -352,7 +363,8 @@ def _projected(found: Object, path: str) -> Errors:
             name for name in ("secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle") if projection.get(name) is not None
         ]
         for kind in kinds:
-            one, at = projection[kind], child(where, kind)
+            one = projection[kind]
+            at = child(where, kind)
             written: list[tuple[str, str]] = []  # paths, and what upstream calls the culprit when one is there already
             if kind in ("secret", "configMap"):
                 errors += ([] if one.get("name") else [field_errors.required(child(at, "name"))]) + _items(one, at)
@@ -376,7 +388,8 @@ def _projected(found: Object, path: str) -> Errors:
 
 def _token(token: Object, path: str, projected: str) -> Errors:
     errors: Errors = []
-    seconds, where = token.get("expirationSeconds") or 0, child(path, "expirationSeconds")
+    seconds = token.get("expirationSeconds") or 0
+    where = child(path, "expirationSeconds")
     if seconds < _TOKEN_LIFE_S_MIN:
         errors.append(field_errors.invalid(where, seconds, "may not specify a duration less than 10 minutes"))
     elif seconds > _TOKEN_LIFE_S_MAX:
@@ -387,7 +400,8 @@ def _token(token: Object, path: str, projected: str) -> Errors:
 
 
 def _trust_bundle(bundle: Object, path: str) -> Errors:
-    name, signer = bundle.get("name"), bundle.get("signerName")
+    name = bundle.get("name")
+    signer = bundle.get("signerName")
     errors: Errors = []
     if name is not None and signer is not None:
         errors.append(field_errors.invalid(path, bundle, "only one of name and signerName may be used"))

@@ -18,7 +18,8 @@ def volumes(found: list[Object], path: str, pod_name: str = "") -> tuple[dict[st
     known: dict[str, Object] = {}
     made = {f"{pod_name}-{volume.get('name')}" for volume in found if volume.get("ephemeral") is not None and pod_name}
     for index, volume in enumerate(found):
-        where, name = child(path, index), volume.get("name") or ""
+        where = child(path, index)
+        name = volume.get("name") or ""
         wrong = volume_sources.source(volume, where)
         if not name:
             wrong.append(field_errors.required(child(where, "name")))
@@ -40,11 +41,14 @@ def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
     """volumeMounts and volumeDevices of one container."""
     errors: Errors = []
     paths: set[str] = set()
-    found, devices = container.get("volumeMounts") or [], container.get("volumeDevices") or []
-    device_names, device_paths = ({one.get(name) for one in devices} for name in ("name", "devicePath"))
+    found = container.get("volumeMounts") or []
+    devices = container.get("volumeDevices") or []
+    device_names = {one.get("name") for one in devices}
+    device_paths = {one.get("devicePath") for one in devices}
     for index, mount in enumerate(found):
         where = child(child(path, "volumeMounts"), index)
-        name, mount_path = mount.get("name") or "", mount.get("mountPath") or ""
+        name = mount.get("name") or ""
+        mount_path = mount.get("mountPath") or ""
         if not name:
             errors.append(field_errors.required(child(where, "name")))
         if name not in known:
@@ -71,12 +75,14 @@ def _mount_options(mount: Object, container: Object, where: str, list_path: str)
         if name == "subPathExpr" and mount.get("subPath"):
             errors.append(field_errors.invalid(child(where, name), mount[name], "subPathExpr and subPath are mutually exclusive"))
         errors += volume_sources.descending_path(mount[name], child(list_path, name))
-    propagation, at = mount.get("mountPropagation"), child(list_path, "mountPropagation")
+    propagation = mount.get("mountPropagation")
+    at = child(list_path, "mountPropagation")
     if propagation is not None and propagation not in _PROPAGATIONS:
         errors.append(field_errors.not_supported(at, propagation, _PROPAGATIONS))
     if propagation == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
         errors.append(field_errors.forbidden(at, "Bidirectional mount propagation is available only to privileged containers"))
-    recursive, at = mount.get("recursiveReadOnly"), child(list_path, "recursiveReadOnly")
+    recursive = mount.get("recursiveReadOnly")
+    at = child(list_path, "recursiveReadOnly")
     if recursive in ("Enabled", "IfPossible"):
         if not mount.get("readOnly"):
             errors.append(field_errors.forbidden(at, "may only be specified when readOnly is true"))
@@ -91,10 +97,12 @@ def _devices(devices: list[Object], found: list[Object], known: dict[str, Object
     errors: Errors = []
     seen_names: set[str] = set()
     seen_paths: set[str] = set()
-    mount_names, mount_paths = ({one.get(name) for one in found} for name in ("name", "mountPath"))
+    mount_names = {one.get("name") for one in found}
+    mount_paths = {one.get("mountPath") for one in found}
     for index, device in enumerate(devices):
         where = child(path, index)
-        name, device_path = device.get("name") or "", device.get("devicePath") or ""
+        name = device.get("name") or ""
+        device_path = device.get("devicePath") or ""
         volume = known.get(name)
         if not name:
             errors.append(field_errors.required(child(where, "name")))

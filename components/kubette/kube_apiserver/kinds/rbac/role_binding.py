@@ -27,7 +27,8 @@ class RoleBindingStrategy(Strategy):
                 subject["apiGroup"] = _RBAC
 
     def validate_spec(self, obj: Object) -> Errors:
-        role, kinds = Field(obj)["roleRef"], ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
+        role = Field(obj)["roleRef"]
+        kinds = ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
         errors = role.check(struct(apiGroup=word(_RBAC), kind=word(*kinds), name=field_checks.segment))
         for subject in Field(obj)["subjects"]:
             errors += subject.check(_subject, namespaced=self.kind.namespaced)
@@ -64,7 +65,9 @@ def _subject(subject: Object, path: str, *, namespaced: bool) -> Errors:
 
 
 def _subjects(obj: Object) -> list[str]:
-    users, groups, accounts = [], [], []
+    users = []
+    groups = []
+    accounts = []
     for subject in obj.get("subjects") or []:
         match subject.get("kind"):
             case "User":

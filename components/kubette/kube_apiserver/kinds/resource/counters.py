@@ -9,7 +9,8 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 APART_SINCE_MINOR = 35
 _COUNTERS_MAX = 32
 _CONSUMED_IN_A_SLICE_MAX = 1024
-_NAMES, _FEW_NAMES = required(entries(LABEL)), required(entries(LABEL), at_most(_COUNTERS_MAX))
+_NAMES = required(entries(LABEL))
+_FEW_NAMES = required(entries(LABEL), at_most(_COUNTERS_MAX))
 
 
 def shared(spec: Field, minor: int) -> Errors:

@@ -33,7 +33,8 @@ class DeviceTaintRuleStrategy(Strategy):
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         """With another effect it is a new taint."""
-        taint, before = obj["spec"]["taint"], old["spec"]["taint"]
+        taint = obj["spec"]["taint"]
+        before = old["spec"]["taint"]
         if context is not None:
             if taint.get("effect") != before["effect"] and taint.get("timeAdded") == before["timeAdded"]:
                 del taint["timeAdded"]

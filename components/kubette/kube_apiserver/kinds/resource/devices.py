@@ -75,9 +75,11 @@ def raw_object(value: Any, path: str) -> Errors:
 
 def binding_conditions(holder: Object, path: str) -> Errors:
     """Of a device, or of the result that allocates it."""
-    good, bad = Field(holder, path)["bindingConditions"], Field(holder, path)["bindingFailureConditions"]
+    good = Field(holder, path)["bindingConditions"]
+    bad = Field(holder, path)["bindingFailureConditions"]
     errors = good.check(_CONDITION_TYPES) + bad.check(_CONDITION_TYPES) + good.check(unique())
-    awaited, seen = set(good.value or ()), set()
+    awaited = set(good.value or ())
+    seen = set()
     for one in bad:
         if one.value in seen:
             errors += one.duplicate()

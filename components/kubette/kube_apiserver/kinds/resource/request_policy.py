@@ -43,7 +43,9 @@ def _values(values: Field, default: Quantity, whole: Quantity) -> Errors:
 
 
 def _range(bounds: Field, default: Quantity, whole: Quantity) -> Errors:
-    low, high, step = bounds["min"], bounds["max"], bounds["step"]
+    low = bounds["min"]
+    high = bounds["max"]
+    step = bounds["step"]
     if not low.is_set:
         return low.required("required when validRange is defined")
     least = _amount(low)

@@ -68,13 +68,15 @@ class ResourceClaimStrategy(Strategy):
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status, before = Field(obj)["status"], Field(old)["status"]
+        status = Field(obj)["status"]
+        before = Field(old)["status"]
         errors = status.check(_STATUS)
         allocated = _allocated(cells.status(obj))
         for device in status["devices"]:
             if _identity(device.value) not in allocated:
                 errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
-        users, allocation = status["reservedFor"], status["allocation"]
+        users = status["reservedFor"]
+        allocation = status["allocation"]
         if users and not allocation.is_set:
             errors += users.forbidden("may not be specified when `allocated` is not set")
         elif meta.is_being_deleted(obj) and any(user.value not in (before["reservedFor"].value or ()) for user in users):
@@ -100,7 +102,8 @@ def _allocation(spec: Object) -> Rule:
 
 def _share_id(given: str, path: str) -> Errors:
     """Upstream reads a UUID in four spellings, and takes one."""
-    share, length = Field(given, path), len(given.encode())
+    share = Field(given, path)
+    length = len(given.encode())
     if re.fullmatch(_UUID, given):
         return []
     if length not in (32, 36, 38, 45):

@@ -78,7 +78,8 @@ class ResourceSliceStrategy(Strategy):
         return Field(obj)["spec"].check(_ORIGIN) + _offer(Field(obj)["spec"], self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         errors = spec["pool"]["name"].otherwise("").same_as(before["pool"]["name"]) + spec["driver"].otherwise("").same_as(before["driver"])
         return errors + spec["nodeName"].same_as(before["nodeName"])
 
@@ -102,14 +103,17 @@ def _places(holder: Object) -> list[str]:
 
 
 def _one_place(spec: Object, path: str) -> Errors:
-    given, why = _places(spec), f"exactly one of `{'`, `'.join(_PLACES)}` is required"
+    given = _places(spec)
+    why = f"exactly one of `{'`, `'.join(_PLACES)}` is required"
     if len(given) > 1:
         return [field_errors.invalid(path, "{" + ", ".join(given) + "}", f"{why}, but multiple fields are set")]
     return [] if given else [field_errors.required(path, why)]
 
 
 def _offer(spec: Field, minor: int) -> Errors:
-    errors, offered, limit = spec.check(_PLACE) + spec.check(_one_place), spec["devices"], _DEVICES_MAX
+    errors = spec.check(_PLACE) + spec.check(_one_place)
+    offered = spec["devices"]
+    limit = _DEVICES_MAX
     if minor >= counters.APART_SINCE_MINOR:
         if spec["sharedCounters"] and offered:
             errors += spec.showing("").invalid("only one of `sharedCounters` or `devices` is allowed")
@@ -131,7 +135,8 @@ def _place_of_device(device: Field, spec: Field) -> Errors:
     if not spec["perDeviceNodeSelection"]:
         why = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {switch}"
         return device.showing(None).invalid(why) if device.value.keys() & _PLACES else []
-    errors, given = device.check(_PLACE_OF_DEVICE), _places(device.value)
+    errors = device.check(_PLACE_OF_DEVICE)
+    given = _places(device.value)
     why = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {switch}"
     if len(given) > 1:
         return errors + device.showing("{" + ", ".join(given) + "}").invalid(why)
@@ -146,7 +151,8 @@ def _one_value(attribute: Object, path: str) -> Errors:
 
 
 def _properties(device: Field) -> Errors:
-    attributes, capacities = device["attributes"].otherwise({}), device["capacity"].otherwise({})
+    attributes = device["attributes"].otherwise({})
+    capacities = device["capacity"].otherwise({})
     errors: Errors = []
     if (count := len(attributes.value) + len(capacities.value)) > _PROPERTIES_MAX:
         errors += device.showing(count).invalid(f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}")

@@ -26,7 +26,8 @@ class PriorityClassStrategy(Strategy):
         meta.metadata(obj)["generation"] = 1
 
     def validate_spec(self, obj: Object) -> Errors:
-        name, value = meta.name(obj), obj.get("value") or 0
+        name = meta.name(obj)
+        value = obj.get("value") or 0
         if name.startswith("system-"):
             if SYSTEM_PRIORITY_CLASSES.get(name) != value:
                 text = (

@@ -23,7 +23,8 @@ def default(config: Object) -> None:
 
 
 def validate(config: Object, path: str) -> Errors:
-    url, service = config.get("url"), config.get("service")
+    url = config.get("url")
+    service = config.get("service")
     if (url is None) == (service is None):
         return [field_errors.required(path, "exactly one of url or service is required")]
     return _service(service, child(path, "service")) if service is not None else _url(config["url"], child(path, "url"))
@@ -81,7 +82,8 @@ def _unparsable(parts: re.Match[str]) -> str:
 def _service(service: Object, path: str) -> Errors:
     # Upstream mistakes the two for each other.
     errors = [field_errors.required(child(path, blamed)) for name, blamed in (("namespace", "name"), ("name", "namespace")) if not service.get(name)]
-    port, given = service.get("port", 443), service.get("path") or "/"
+    port = service.get("port", 443)
+    given = service.get("path") or "/"
     errors += [field_errors.invalid(child(path, "port"), port, f"port is not valid: {text}") for text in names.port_number(port)]
     if given == "/":
         return errors

@@ -38,7 +38,8 @@ def _conditions(found: list[dict[str, Any]] | None, path: str) -> Errors:
     errors: Errors = []
     seen = set()
     for index, one in enumerate(found or ()):
-        where, kind = child(path, index), one.get("type", "")
+        where = child(path, index)
+        kind = one.get("type", "")
         if kind in seen:
             errors.append(field_errors.duplicate(child(where, "type"), kind))
         seen.add(kind)

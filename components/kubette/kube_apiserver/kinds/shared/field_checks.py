@@ -56,7 +56,8 @@ def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
 
 
 def cidr_warnings(cidr: str, path: str) -> list[str]:
-    found, address = network(cidr), cidr.partition("/")[0]
+    found = network(cidr)
+    address = cidr.partition("/")[0]
     if found is None or found.network_address == ipaddress.ip_address(address):
         return []
     return [f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or "{address}/{found.max_prefixlen}"?)']

@@ -16,7 +16,8 @@ _ADDRESS = rules.struct(ip=rules.optional(field_checks.ip))
 
 
 def _mode(point: Object, path: str) -> Errors:
-    mode, where = point.get("ipMode"), child(path, "ipMode")
+    mode = point.get("ipMode")
+    where = child(path, "ipMode")
     if mode is None:
         return [field_errors.required(where, "must be specified when `ip` is set")] if point.get("ip") else []
     if not point.get("ip"):

@@ -68,7 +68,8 @@ def unique(key: str = "") -> Rule:
     """Of a list: no two items have the same value in this field, or, without one, are the same."""
 
     def check(items: list[Any] | None, path: str) -> Errors:
-        errors, seen = [], set()
+        errors = []
+        seen = set()
         for index, item in enumerate(items or ()):
             value, where = (item.get(key, ""), child(child(path, index), key)) if key else (item, child(path, index))
             if value in seen:
@@ -101,7 +102,8 @@ def not_above(whole: str, *parts: str, called: str = "") -> Rule:
     """Of a struct: each of `parts` counts some of what `whole` counts. `called` is its name in the error, where that is not its path."""
 
     def check(found: dict[str, Any] | None, path: str) -> Errors:
-        numbers, why = found or {}, f"cannot be greater than {called or child(path, whole)}"
+        numbers = found or {}
+        why = f"cannot be greater than {called or child(path, whole)}"
         return [field_errors.invalid(child(path, part), numbers.get(part, 0), why) for part in parts if numbers.get(part, 0) > numbers.get(whole, 0)]
 
     return check

@@ -121,12 +121,15 @@ class WorkloadStrategy(Strategy):
         return release_rules.validate(obj, Field(obj)["spec"]["template"]["spec"], self.minor)
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         return spec["selector"].same_as(before["selector"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status, before = Field(obj)["status"], Field(old)["status"]["collisionCount"]
-        errors, count = status.check(self.status_rule), status["collisionCount"]
+        status = Field(obj)["status"]
+        before = Field(old)["status"]["collisionCount"]
+        errors = status.check(self.status_rule)
+        count = status["collisionCount"]
         if before.is_set and (not count.is_set or count.value < before.value):  # names of revisions that were taken would be tried again
             errors += count.otherwise(0).invalid("cannot be decremented")
         return errors

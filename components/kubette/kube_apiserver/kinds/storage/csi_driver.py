@@ -39,9 +39,11 @@ class CSIDriverStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        errors, audiences = spec["fsGroupPolicy"].one_of("File", "None", "ReadWriteOnceWithFSType"), set()
+        errors = spec["fsGroupPolicy"].one_of("File", "None", "ReadWriteOnceWithFSType")
+        audiences = set()
         for request in spec["tokenRequests"]:
-            audience, seconds = request["audience"].otherwise(""), request["expirationSeconds"]
+            audience = request["audience"].otherwise("")
+            seconds = request["expirationSeconds"]
             if audience.value in audiences:
                 errors += audience.duplicate()
             audiences.add(audience.value)
@@ -65,7 +67,8 @@ class CSIDriverStrategy(Strategy):
         return [_TOKENS_IN_ATTRIBUTES] if has_new_requests else []
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:
-        spec, before = Field(obj)["spec"], Field(old)["spec"]
+        spec = Field(obj)["spec"]
+        before = Field(old)["spec"]
         errors = spec["attachRequired"].named_as(spec["attachedRequired"]).same_as(before["attachRequired"])
         return errors + spec["volumeLifecycleModes"].same_as(before["volumeLifecycleModes"])
 

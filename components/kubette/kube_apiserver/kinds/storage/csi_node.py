@@ -22,7 +22,9 @@ class CSINodeStrategy(Strategy):
         errors: Errors = []
         seen: set[str] = set()
         for driver in Field(obj)["spec"]["drivers"]:
-            name, node, keys = driver["name"].otherwise(""), driver["nodeID"], driver["topologyKeys"].value or []
+            name = driver["name"].otherwise("")
+            node = driver["nodeID"]
+            keys = driver["topologyKeys"].value or []
             errors += name.check(volume_sources.csi_driver)
             if not node:
                 errors += node.required()

@@ -61,7 +61,8 @@ def _topologies(terms: Field) -> Errors:
     for term in terms:
         raw: dict[str, set[str]] = {}
         for requirement in term["matchLabelExpressions"]:
-            name, values = requirement["key"].otherwise(""), requirement["values"]
+            name = requirement["key"].otherwise("")
+            values = requirement["values"]
             errors += (values.check(unique()) if values else values.required()) + name.text(names.qualified_name)
             if name.value in raw:
                 errors += name.duplicate()

@@ -44,7 +44,8 @@ class VolumeAttachmentStrategy(Strategy):
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]
-        source, volume = spec["source"], spec["source"]["persistentVolumeName"]
+        source = spec["source"]
+        volume = spec["source"]["persistentVolumeName"]
         errors = [] if spec["attacher"] else spec["attacher"].required()
         if volume.is_set == source["inlineVolumeSpec"].is_set:
             errors += source.required("must specify exactly one of inlineVolumeSpec and persistentVolumeName")

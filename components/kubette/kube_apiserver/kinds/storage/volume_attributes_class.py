@@ -15,7 +15,8 @@ class VolumeAttributesClassStrategy(Strategy):
     printer_columns = cells.columns("Name", "DriverName", "Age")
 
     def validate_spec(self, obj: Object) -> Errors:
-        errors, parameters = Field(obj)["driverName"].check(driver_name), Field(obj)["parameters"]
+        errors = Field(obj)["driverName"].check(driver_name)
+        parameters = Field(obj)["parameters"]
         return errors if parameters else errors + parameters.required("must contain at least one key/value pair")
 
     def validate_transition(self, obj: Object, old: Object) -> Errors:

@@ -36,7 +36,8 @@ class StorageVersionMigrationStrategy(Strategy):
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: Object, old: Object) -> Errors:
-        status, before = Field(obj)["status"], Field(old)["status"]
+        status = Field(obj)["status"]
+        before = Field(old)["status"]
         errors = status.check(_STATUS)
         if before["resourceVersion"]:
             errors += status["resourceVersion"].otherwise("").same_as(before["resourceVersion"])
