@@ -374,7 +374,8 @@ def _conflict_error(found: dict[Manager, Trie]) -> status.ApiError:
 def _describe(config: Object) -> str:
     found = config.get("metadata")
     metadata = found if isinstance(found, dict) else {}
-    space, name = (one if isinstance(one := metadata.get(field), str) else "" for field in ("namespace", "name"))
+    space = _text(metadata.get("namespace"))
+    name = _text(metadata.get("name"))
     return f"{space}/{name}; {_group_version(config)}, Kind={config.get('kind')}"
 
 
@@ -406,3 +407,7 @@ def _keep_last_applied(live: Object, merged: Object, config: Object, manager: st
     metadata = merged["metadata"] = dict(merged.get("metadata") or {})
     annotations = metadata["annotations"] = dict(metadata.get("annotations") or {})
     annotations[LAST_APPLIED] = json.dumps(config, separators=(",", ":"), sort_keys=True) + "\n"
+
+
+def _text(value: object) -> str:
+    return value if isinstance(value, str) else ""

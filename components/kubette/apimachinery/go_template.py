@@ -114,8 +114,12 @@ class _Body:
             pairs = sorted(found.items()) if isinstance(found, dict) else list(enumerate(found)) if isinstance(found, list) else []
             if not pairs:
                 return other(here)
-            names = [{name: part for name, part in zip(declared.groups()[:2], pair, strict=True) if name} if declared else {} for pair in pairs]
-            return "".join(body(here.inside(pair[1], **own)) for pair, own in zip(pairs, names, strict=True))
+            variables = declared.groups()[:2] if declared else (None, None)
+            filled = []
+            for pair in pairs:
+                own = {name: part for name, part in zip(variables, pair, strict=True) if name}
+                filled.append(body(here.inside(pair[1], **own)))
+            return "".join(filled)
 
         return fill
 

@@ -187,7 +187,8 @@ def node_json(node: dict[str, Any]) -> bytes:
 def write_pairs(data_dir: Path, state: State, pairs: list[KeyValue]) -> None:
     """Write the database anew, with these pairs at their revisions: what else is at a revision goes."""
     members = state.membership.sorted()
-    voters, learners = (tuple(each.id for each in members if each.is_learner is learner) for learner in (False, True))
+    voters = tuple(each.id for each in members if not each.is_learner)
+    learners = tuple(each.id for each in members if each.is_learner)
     conf_state = ConfState(voters, learners)
     buckets = snapshotter.capture(state, conf_state).buckets()
     added = {revision.to_key(revision.pack(pair.mod_revision), tombstone=False): pair.SerializeToString() for pair in pairs}

@@ -115,7 +115,10 @@ def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """A table as olekukonko/tablewriter draws it, cells to the right; long texts are wrapped between words."""
     titles = [name.upper().replace("_", " ") for name in header]
     cells = [[_wrapped(cell) for cell in row] for row in rows]
-    widths = [max([len(title), *(len(line) for row in cells for line in row[column])]) for column, title in enumerate(titles)]
+    widths = []
+    for column, title in enumerate(titles):
+        lengths = [len(line) for row in cells for line in row[column]]
+        widths.append(max([len(title), *lengths]))
     rule = "+" + "+".join("-" * (width + 2) for width in widths) + "+"
     lines = [rule, "|" + "|".join(f" {_centred(title, width)} " for title, width in zip(titles, widths, strict=True)) + "|", rule]
     for row in cells:

@@ -88,10 +88,13 @@ def compile_rules(policies: Iterable[Object], pods: Iterable[Object], namespaces
     """The rules of the pods of `node`."""
     world = _World(list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces})
     local = [pod for pod in world.pods if pod.node == node and pod.address]
-    ingress, egress = (
-        {pod.address: world.allowances(of, direction, pod) for pod in local if (of := world.policies_of(pod, direction))}
-        for direction in ("Ingress", "Egress")
-    )
+    ingress = {}
+    egress = {}
+    for pod in local:
+        if selecting := world.policies_of(pod, "Ingress"):
+            ingress[pod.address] = world.allowances(selecting, "Ingress", pod)
+        if selecting := world.policies_of(pod, "Egress"):
+            egress[pod.address] = world.allowances(selecting, "Egress", pod)
     return Rules(ingress, egress)
 
 

@@ -234,13 +234,14 @@ class Userspace:
 
     def relays(self) -> dict[str, list[str]]:
         """Where each listener leads, as `tcp 10.96.0.1:443` or a node port's `tcp :30080`: what in the other modes the kernel tells."""
-        return {
-            f"{protocol} {'' if (protocol, address, port) in self._node_ports else address}:{port}": [
-                f"{e.address}:{e.port}" for e in target.wanted.endpoints
-            ]
-            for (protocol, address, port), target in self._targets.items()
-            if (protocol, address, port) in self._listeners
-        }
+        relays = {}
+        for where, target in self._targets.items():
+            if where not in self._listeners:
+                continue
+            protocol, address, port = where
+            shown_address = "" if where in self._node_ports else address
+            relays[f"{protocol} {shown_address}:{port}"] = [f"{e.address}:{e.port}" for e in target.wanted.endpoints]
+        return relays
 
     async def prepare(self) -> None:
         try:

@@ -60,23 +60,21 @@ class Extender:
 
     async def preempt(self, pod: Object, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]) -> list[Candidate]:
         """The candidates that it agrees to, with the victims that it wants."""
-        offered = {
-            one.node: {
-                "Pods": [{"UID": meta.uid(victim)} if self._knows_nodes else victim for victim in one.victims],
-                "NumPDBViolations": one.violations,
-            }
-            for one in candidates
-        }
+        offered = {}
+        for one in candidates:
+            victim_pods = [{"UID": meta.uid(victim)} if self._knows_nodes else victim for victim in one.victims]
+            offered[one.node] = {"Pods": victim_pods, "NumPDBViolations": one.violations}
         pods = {node.name: {meta.uid(one): one for one in node.pods.values()} for node in nodes if node.name in offered}
         async with self._asking(
             "preemptVerb", {"Pod": pod, "NodeNameToMetaVictims" if self._knows_nodes else "NodeNameToVictims": offered}
         ) as answer:
             agreed = {node: _struct(victims) for node, victims in _struct(answer).get("nodenametometavictims", {}).items()}
-            return [
-                Candidate(node, tuple(pods[node][_struct(one)["uid"]] for one in victims["pods"]), int(victims.get("numpdbviolations", 0)))
-                for node, victims in agreed.items()
-                if victims.get("pods")
-            ]
+            kept = []
+            for node, victims in agreed.items():
+                if victims.get("pods"):
+                    evicted = tuple(pods[node][_struct(victim)["uid"]] for victim in victims["pods"])
+                    kept.append(Candidate(node, evicted, int(victims.get("numpdbviolations", 0))))
+            return kept
 
     async def bind(self, pod: Object, node: str) -> None:
         async with self._asking(

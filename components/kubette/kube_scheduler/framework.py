@@ -162,11 +162,12 @@ class Profile:
 
     def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
         """By plugin, weighted, in the order of `nodes`."""
-        return {
-            plugin.name: [scores[node.name] * weight for node in nodes]
-            for plugin, weight in self.scorers
-            if (scores := scores_of(plugin, pod, snapshot, nodes)) is not None
-        }
+        weighted = {}
+        for plugin, weight in self.scorers:
+            scores = scores_of(plugin, pod, snapshot, nodes)
+            if scores is not None:
+                weighted[plugin.name] = [scores[node.name] * weight for node in nodes]
+        return weighted
 
     def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
         scores = self.scores(pod, snapshot, nodes).values()

@@ -29,11 +29,11 @@ class Nominations:
 
     def follow(self, old: Object | None, pod: Object) -> None:
         """What the API server says of a pod without a node. Its silence counts only once it had spoken: our own word may be on its way there."""
-        before = ((old or {}).get("status") or {}).get("nominatedNodeName") or ""
-        now = ((pod or {}).get("status") or {}).get("nominatedNodeName") or ""
-        if now:
-            self.add(pod, now)
-        elif before:
+        previous_node = _nominated_node(old or {})
+        current_node = _nominated_node(pod)
+        if current_node:
+            self.add(pod, current_node)
+        elif previous_node:
             self.remove(key_of(pod))
 
     def node_of(self, key: str) -> str:
@@ -58,3 +58,7 @@ class Nominations:
         finally:
             for node, other in guests:
                 node.remove_pod(other)
+
+
+def _nominated_node(pod: Object) -> str:
+    return (pod.get("status") or {}).get("nominatedNodeName") or ""

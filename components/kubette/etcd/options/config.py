@@ -311,7 +311,8 @@ def _peer_tls(options: Options) -> Tls:
             f"key: {options.peer_client_key_file}, cert: {options.peer_client_cert_file}]"
         )
     if options.peer_cert_allowed_cn and options.peer_cert_allowed_hostname:
-        cns, names = (" ".join(f'"{each}"' for each in some) for some in (options.peer_cert_allowed_cn, options.peer_cert_allowed_hostname))
+        cns = " ".join(f'"{each}"' for each in options.peer_cert_allowed_cn)
+        names = " ".join(f'"{each}"' for each in options.peer_cert_allowed_hostname)
         raise FlagError(f"AllowedCNs and AllowedHostnames are mutually exclusive (cns=[{cns}], hostnames=[{names}])")
     return Tls(
         options.peer_cert_file,

@@ -48,15 +48,8 @@ class PeerSnapshots:
         self._write_timeout_s = write_timeout_s
         self._under_way: set[int] = set()  # members that are being sent one
         self._outgoing: dict[int, Outgoing] = {}  # what each is being sent, or was when that was interrupted
-        self.sent, self.received = (
-            Histogram(
-                f"etcd_network_snapshot_{way}_total_duration_seconds",
-                f"Total latency distributions of v3 snapshot {way}s",
-                (label,),
-                tuple(0.1 * 2**n for n in range(10)),
-            )
-            for way, label in (("send", "To"), ("receive", "From"))
-        )
+        self.sent = _duration_histogram("send", "To")
+        self.received = _duration_histogram("receive", "From")
 
     # Sending
 
@@ -190,3 +183,12 @@ class PeerSnapshots:
         log.info("Received snapshot", index=index, offset=int(offset or 0))
         self._server.raft.step([message])
         return Response(204)
+
+
+def _duration_histogram(direction: str, label: str) -> Histogram:
+    return Histogram(
+        f"etcd_network_snapshot_{direction}_total_duration_seconds",
+        f"Total latency distributions of v3 snapshot {direction}s",
+        (label,),
+        tuple(0.1 * 2**n for n in range(10)),
+    )

@@ -136,7 +136,8 @@ def user_from(document: Any) -> tuple[User, Changes]:
 
 def role_from(document: Any) -> tuple[Role, Changes]:
     fields = _object(document)
-    grant, revoke = (None if fields.get(name) is None else _paths(fields[name]) for name in ("grant", "revoke"))
+    grant = None if fields.get("grant") is None else _paths(fields["grant"])
+    revoke = None if fields.get("revoke") is None else _paths(fields["revoke"])
     return Role(_text(fields.get("role")), _paths(fields.get("permissions"))), Changes(grant, revoke)
 
 

@@ -31,7 +31,8 @@ def begin_at(
         if entry.index <= hard_state.commit and entry.type is EntryType.NORMAL and entry.data:
             v2_apply.replay(state.v2, request_of(entry.data))
     members = state.membership.sorted()
-    voters, learners = (tuple(each.id for each in members if each.is_learner is learner) for learner in (False, True))
+    voters = tuple(each.id for each in members if not each.is_learner)
+    learners = tuple(each.id for each in members if each.is_learner)
     state.applied_term = state.applied_term or hard_state.term
     state.v2.root.children["0"] = Node("/0", 0, 0)
     v2_apply.seed(state.v2, members, sorted(state.membership.removed), state.membership.version)

@@ -279,7 +279,9 @@ def problem_with(endpoint: str, error: Exception) -> str:
 
 
 def _tls(options: Parsed) -> ssl.SSLContext | None:
-    ca, cert, key = (options[f"{each}-file"] or os.environ.get(f"ETCDCTL_{each.upper()}_FILE", "") for each in ("ca", "cert", "key"))
+    ca = options["ca-file"] or os.environ.get("ETCDCTL_CA_FILE", "")
+    cert = options["cert-file"] or os.environ.get("ETCDCTL_CERT_FILE", "")
+    key = options["key-file"] or os.environ.get("ETCDCTL_KEY_FILE", "")
     if not ca and not cert:
         return None
     try:

@@ -166,7 +166,8 @@ class ClusterTrustBundleAttest(_OfSigner):
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         """The garbage collector, which changes owners and finalizers, attests nothing."""
-        new, old = ((one.get("spec", {}), meta.labels(one), meta.annotations(one)) for one in (attrs.object or {}, attrs.old_object or {}))
+        new = _spec_labels_and_annotations(attrs.object or {})
+        old = _spec_labels_and_annotations(attrs.old_object or {})
         signer = new[0].get("signerName")
         if signer and new != old and not await _may(self._authorizer, attrs, self.verb, signer):
             raise forbidden(attrs, f'user not permitted to attest for signerName "{signer}"')
@@ -203,3 +204,7 @@ def _asks_for_masters(request: dict[str, Any]) -> bool:
     except (ValueError, KeyError, binascii.Error):
         return False  # validation says what is wrong with it
     return any(a.value == PRIVILEGED_GROUP for a in parsed.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME))
+
+
+def _spec_labels_and_annotations(obj: dict[str, Any]) -> tuple[dict[str, Any], ...]:
+    return obj.get("spec", {}), meta.labels(obj), meta.annotations(obj)

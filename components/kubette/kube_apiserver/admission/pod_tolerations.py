@@ -54,7 +54,13 @@ class PodTolerationRestriction(Plugin):
         assert attrs.object is not None
         defaults = await self._of_namespace(attrs, DEFAULTS)
         given = attrs.object["spec"].get("tolerations") or []
-        more = [one for one in (self._config.get("default") or [] if defaults is None else defaults) if not any(covers(mine, one) for mine in given)]
+        if defaults is None:
+            defaults = self._config.get("default") or []
+        more = []
+        for default in defaults:
+            is_covered = any(covers(toleration, default) for toleration in given)
+            if not is_covered:
+                more.append(default)
         if more:
             attrs.object["spec"]["tolerations"] = [*given, *more]
 

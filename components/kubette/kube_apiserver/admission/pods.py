@@ -185,10 +185,13 @@ class DefaultTolerationSeconds(Plugin):
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
         given = attrs.object["spec"].get("tolerations") or []
-        more = [
-            {"effect": "NoExecute", "key": key, "operator": "Exists", "tolerationSeconds": seconds}
-            for key, seconds in self._seconds.items()
-            if not any(t.get("key") in (key, None, "") and t.get("effect") in ("NoExecute", None, "") for t in given)
-        ]
+        more = []
+        for key, seconds in self._seconds.items():
+            if not any(_tolerates_no_execute(toleration, key) for toleration in given):
+                more.append({"effect": "NoExecute", "key": key, "operator": "Exists", "tolerationSeconds": seconds})
         if more:
             attrs.object["spec"]["tolerations"] = [*given, *more]
+
+
+def _tolerates_no_execute(toleration: dict[str, Any], key: str) -> bool:
+    return toleration.get("key") in (key, None, "") and toleration.get("effect") in ("NoExecute", None, "")

@@ -220,7 +220,9 @@ def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts
     hard = _hard(one)
     over = sorted(name for name, amount in more.items() if name in hard and amount.nanos > 0 and used[name] + amount > hard[name])
     if over:
-        requested, taken, limited = (",".join(f"{name}={found[name]}" for name in over) for found in (more, used, hard))
+        requested = ",".join(f"{name}={more[name]}" for name in over)
+        taken = ",".join(f"{name}={used[name]}" for name in over)
+        limited = ",".join(f"{name}={hard[name]}" for name in over)
         raise forbidden(attrs, f"exceeded quota: {meta.name(one)}, requested: {requested}, used: {taken}, limited: {limited}")
 
 

@@ -48,19 +48,14 @@ def priority_levels() -> list[Object]:
 
 
 def flow_schemas() -> list[Object]:
-    return [
-        _object(
-            "FlowSchema",
-            name,
-            {
-                "priorityLevelConfiguration": {"name": level},
-                "matchingPrecedence": precedence,
-                **({"distinguisherMethod": {"type": method}} if method else {}),
-                "rules": [{"subjects": [_subject(one) for one in subjects], **_requests(requests)}],
-            },
-        )
-        for name, level, precedence, method, subjects, requests in _SCHEMAS
-    ]
+    schemas = []
+    for name, level, precedence, method, subjects, requests in _SCHEMAS:
+        spec: Object = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
+        if method:
+            spec["distinguisherMethod"] = {"type": method}
+        spec["rules"] = [{"subjects": [_subject(one) for one in subjects], **_requests(requests)}]
+        schemas.append(_object("FlowSchema", name, spec))
+    return schemas
 
 
 def dangling(schema: Object, now: str, *, is_found: bool) -> Object:

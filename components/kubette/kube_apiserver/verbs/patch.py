@@ -173,7 +173,8 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
         lines = "".join(f"\n  {one}" for one in repeated)
         raise status.bad_request(f"error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:{lines}")
     if (config.get("apiVersion"), config.get("kind")) != (api_version, kind):
-        given, named = (text if isinstance(text := config.get(name), str) else "" for name in ("apiVersion", "kind"))
+        given = _text(config.get("apiVersion"))
+        named = _text(config.get("kind"))
         given, named = ("", "") if given.count("/") > 1 else (given, named)
         group, _, version = given.rpartition("/")
         raise status.bad_request(f"invalid object type: {group}/{version}, Kind={named}")
@@ -232,3 +233,7 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
 
     found = await persist.update(call, change, opts.dry_run, create=not subresource)
     return render.one(call, found, 201 if created else 200)
+
+
+def _text(value: object) -> str:
+    return value if isinstance(value, str) else ""

@@ -22,12 +22,11 @@ class AttachDetachController:
         self._client = context.client_of("attachdetach-controller")
         self._recorder = context.recorder("attachdetach-controller", self._client)
         self._pods = context.informer(resources.PODS, {"node": by_node, "claim": by_claim})
-        self._nodes, self._claims, self._volumes, self._drivers, self._attachments = (
-            context.informer(one)
-            for one in (
-                resources.NODES, resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES, resources.CSIDRIVERS, resources.VOLUMEATTACHMENTS,
-            )
-        )  # fmt: skip
+        self._nodes = context.informer(resources.NODES)
+        self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
+        self._volumes = context.informer(resources.PERSISTENTVOLUMES)
+        self._drivers = context.informer(resources.CSIDRIVERS)
+        self._attachments = context.informer(resources.VOLUMEATTACHMENTS)
         self._caches = (self._pods, self._nodes, self._claims, self._volumes, self._drivers, self._attachments)
         self._controller = context.controller("attachdetach", self.reconcile, self._caches)
         # The attachments that a pod has needed, or that were found at the start. Any other belongs to whoever created it.

@@ -129,8 +129,12 @@ def _comparable(found: list[Object]) -> list[Object]:
             "ports": sorted((p.get("name", ""), p["port"], p.get("protocol", "TCP"), p.get("appProtocol", "")) for p in subset.get("ports") or ())
         }
         for field in ("addresses", "notReadyAddresses"):
-            copy[field] = [
-                {**a, "targetRef": {k: v for k, v in (a.get("targetRef") or {}).items() if k != "resourceVersion"}} for a in subset.get(field) or ()
-            ]
+            copy[field] = [_without_target_version(address) for address in subset.get(field) or ()]
         result.append(copy)
     return result
+
+
+def _without_target_version(address: Object) -> Object:
+    target = dict(address.get("targetRef") or {})
+    target.pop("resourceVersion", None)
+    return {**address, "targetRef": target}

@@ -223,9 +223,10 @@ class _Round:
         known = self._of.selectors
         known[self._key] = chosen
         self._pods = [pod for pod in self._of.pods.list() if meta.namespace(pod) == self._namespace and chosen.matches(meta.labels(pod))]
-        sharing = [
-            key for key, other in known.items() if key.startswith(f"{self._namespace}/") and any(other.matches(meta.labels(p)) for p in self._pods)
-        ]
+        sharing = []
+        for key, other in known.items():
+            if key.startswith(f"{self._namespace}/") and any(other.matches(meta.labels(pod)) for pod in self._pods):
+                sharing.append(key)
         if len(sharing) > 1:
             names = " ".join(sorted(sharing))
             raise self._refusal("AmbiguousSelector", f"pods by selector {self._selector} are controlled by multiple HPAs: [{names}]")

@@ -61,7 +61,11 @@ def unscheduled_terminating(all_pods: Sequence[Object]) -> list[Removal]:
 
 def on_out_of_service_nodes(all_pods: Sequence[Object], nodes: Sequence[Object]) -> list[Removal]:
     """An administrator vouches (by taint) that these nodes are down: their terminating pods are over."""
-    down = {
-        meta.name(n) for n in nodes if not meta.is_condition_true(n, "Ready") and any(t["key"] == OUT_OF_SERVICE for t in spec(n).get("taints") or [])
-    }
+    down = {meta.name(node) for node in nodes if _is_out_of_service(node)}
     return [Removal(p, "out of service") for p in all_pods if meta.is_being_deleted(p) and spec(p).get("nodeName") in down]
+
+
+def _is_out_of_service(node: Object) -> bool:
+    if meta.is_condition_true(node, "Ready"):
+        return False
+    return any(taint["key"] == OUT_OF_SERVICE for taint in spec(node).get("taints") or [])

@@ -33,7 +33,11 @@ def is_free(going: Object, others: Sequence[Object], addresses: Iterable[Object]
         return True
     key, value = MANAGED_BY
     of_services = (ipaddress.ip_address(meta.name(one)) for one in addresses if meta.labels(one).get(key) == value)
-    return not any(any(ip in network for network in held) and not any(ip in other for other in left) for ip in of_services)
+    for ip in of_services:
+        is_held = any(ip in network for network in held)
+        if is_held and not any(ip in other for other in left):
+            return False
+    return True
 
 
 def _within(inner: Network, outer: Network) -> bool:

@@ -463,7 +463,8 @@ def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
     """How long pods have when the machine shuts down, by priority: those of the highest go last."""
     if by_priority := document.get("shutdownGracePeriodByPodPriority"):
         return tuple(sorted(((int(one["priority"]), int(one["shutdownGracePeriodSeconds"])) for one in by_priority), reverse=True))
-    total, critical = (int(flags.parse_duration(document.get(f"shutdownGracePeriod{which}") or "0s")) for which in ("", "CriticalPods"))
+    total = int(flags.parse_duration(document.get("shutdownGracePeriod") or "0s"))
+    critical = int(flags.parse_duration(document.get("shutdownGracePeriodCriticalPods") or "0s"))
     return ((SYSTEM_CRITICAL_PRIORITY, critical), (0, total - critical)) if total else ()
 
 

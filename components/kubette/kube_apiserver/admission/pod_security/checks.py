@@ -206,7 +206,10 @@ def _selinux_options(types: frozenset[str]) -> Check:
             return None
         bad = sorted({options(context).get("type") or "" for context in _contexts(spec)} - types)
         data = [_named("type", bad)] if bad else []
-        data += [f"{field} may not be set" for field in ("user", "role") if any(options(context).get(field) for context in _contexts(spec))]
+        for field in ("user", "role"):
+            is_set = any(options(context).get(field) for context in _contexts(spec))
+            if is_set:
+                data.append(f"{field} may not be set")
         return Violation("seLinuxOptions", f"{' and '.join(setters)} set forbidden securityContext.seLinuxOptions: {'; '.join(data)}")
 
     return check
@@ -311,9 +314,9 @@ _VOLUMES = frozenset({"configMap", "csi", "downwardAPI", "emptyDir", "ephemeral"
 
 
 def _volume_types(metadata: Object, spec: Object) -> Violation | None:
-    types = {
-        volume["name"]: {field for field, value in volume.items() if field != "name" and value is not None} for volume in spec.get("volumes") or ()
-    }
+    types = {}
+    for volume in spec.get("volumes") or ():
+        types[volume["name"]] = {field for field, value in volume.items() if field != "name" and value is not None}
     bad = {name: found for name, found in types.items() if found and not found & _VOLUMES}  # without a source it is an emptyDir
     if not bad:
         return None

@@ -106,7 +106,10 @@ def _label(name: Field) -> Errors:
 def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
     spec = Field(crd)["spec"]
     versions = spec["versions"].value or []
-    common = {name: versions[0][name] for name in _SHAREABLE if versions and all(name in one and one[name] == versions[0][name] for one in versions)}
+    common = {}
+    for name in _SHAREABLE:
+        if versions and all(name in one and one[name] == versions[0][name] for one in versions):
+            common[name] = versions[0][name]
     # The internal form has these beside the versions, and no longer in them.
     shared = spec.showing(common)
     own = spec["versions"].showing([{name: value for name, value in version.items() if name not in common} for version in versions])

@@ -75,7 +75,8 @@ class PersistentVolumeStrategy(Strategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
-        new, former = ({name: value for name, value in (one.value or {}).items() if name not in _COMMON} for one in (spec, before))
+        new = {name: value for name, value in (spec.value or {}).items() if name not in _COMMON}
+        former = {name: value for name, value in (before.value or {}).items() if name not in _COMMON}
         errors: Errors = []
         if new != former:
             source = spec["persistentvolumesource"]  # the struct of Go's that holds them all

@@ -41,7 +41,8 @@ class StorageVersionMigrationStrategy(Strategy):
         errors = status.check(_STATUS)
         if before["resourceVersion"]:
             errors += status["resourceVersion"].otherwise("").same_as(before["resourceVersion"])
-        ends, ended = ([end for condition, end in _ENDS.items() if meta.is_condition_true(one, condition)] for one in (obj, old))
+        ends = [end for condition, end in _ENDS.items() if meta.is_condition_true(obj, condition)]
+        ended = [end for condition, end in _ENDS.items() if meta.is_condition_true(old, condition)]
         problems = ["Both success and failed conditions cannot be true at the same time"] if len(ends) > 1 else []
         problems += [f"Running condition cannot be true when {end} condition is true" for end in ends if meta.is_condition_true(obj, "Running")]
         problems += [f"{end.title()} condition cannot be set to false once it is true" for end in ended if end not in ends]
