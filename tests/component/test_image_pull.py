@@ -19,10 +19,11 @@ from harness import isolation, pki, registries
 from harness.cluster import KUBETTE
 from harness.oci_images import Layout, digest, file, layer, skopeo
 from harness.registries import Request
-from kubette.component_base import version
+from kubette.component_base import tls, version
 from kubette.machines import layout, spec
-from kubette.oci import archive, errors, index, layers, pull, reference, store, transport
+from kubette.oci import archive, errors, hosts, index, layers, pull, reference, store, transport
 from kubette.oci.credentials import Credentials
+from kubette.stdx import system_trust
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.needs("docker-registry", "skopeo")]
 
@@ -195,8 +196,53 @@ def test_a_proxy_of_the_environment_is_used_but_not_offline(home: Home, authorit
         monkeypatch.setenv("HTTPS_PROXY", f"http://me:se%3Asame@{proxy}")
         assert "the cluster is offline" in home.refused("registry.test/library/app", offline=True)
         assert home.pull("registry.test/library/app") == "registry.test"
+        # A refusal is not hidden behind the copy that the store has now.
+        monkeypatch.setenv("HTTPS_PROXY", proxy)
+        assert "proxyconnect tcp: 407" in home.refused("registry.test/library/app")
         monkeypatch.setenv("NO_PROXY", ".test")
         assert "lookup registry.test" in home.refused("registry.test/library/other")
+
+
+@pytest.mark.parametrize("target", [TOKENS, PRIVATE])
+def test_the_target_of_a_redirect_is_authenticated_against_with_its_own_login_only(home: Home, target: str) -> None:
+    shown = set()
+
+    def front(request: Request) -> None:
+        shown.add(request.headers["Authorization"])
+        if request.headers["Authorization"]:
+            request.reply(307, headers={"Location": f"https://{target}{request.path}"})
+        else:
+            request.reply(401, headers={"WWW-Authenticate": "Basic"})
+
+    with registries.serving(front) as address:
+        # The target would accept this password, so the refusal shows that it was not passed on.
+        assert "pull access denied" in home.refused(f"{address}/me/app", ME)
+        other = Credentials("other", "secret")
+        if target == TOKENS:
+            assert home.pull(f"{address}/library/app", other) == address
+        home.write(".docker/config.json", json.dumps({"auths": {target: {"auth": registries.AUTH}}}))
+        shown.clear()
+        assert home.pull(f"{address}/me/app", other) == address
+    assert shown == {None, transport.basic("other", "secret")}
+
+
+def test_the_systems_bundle_is_trusted_where_python_knows_none(authority: pki.Authority, monkeypatch: pytest.MonkeyPatch) -> None:
+    def status() -> int:
+        transport._context.cache_clear()
+        with transport.Transport().send(hosts.Host(f"https://{TOKENS}/v2"), "GET", f"https://{TOKENS}/v2/", {}) as response:
+            return response.status
+
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
+    with pytest.raises(errors.ImageError, match="unknown authority"):
+        status()
+    monkeypatch.setattr(system_trust, "BUNDLES", ("/no/such/bundle", authority.cert))
+    try:
+        assert status() == 401
+    finally:
+        transport._context.cache_clear()
+    for context in (tls.trusting(), tls.client_context()):
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", 5003)), server_hostname="registry.test"):
+            pass
 
 
 def test_layers_come_side_by_side_once_for_all_and_from_a_server_that_gets_no_password(home: Home) -> None:

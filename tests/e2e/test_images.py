@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,6 +30,7 @@ from harness.oci_images import Layout, file, layer, skopeo
 pytestmark = [pytest.mark.root, pytest.mark.needs("docker-registry", "skopeo", "umoci", "newuidmap", "unshare", "setpriv", "ip", "curl")]
 
 HUB, GHCR, SILENT, LOCAL = "192.0.2.1", "192.0.2.2", "192.0.2.3", "localhost:5001"
+UNROUTED = "192.0.2.200"
 UID = 54321
 ROOT, MANY_IDS, ONE_ID = "root", "many-ids", "one-id"
 LISTING = (
@@ -65,7 +67,7 @@ def world() -> Iterator[World]:
         (folder / "open").mkdir()
         (folder / "no-uidmap").mkdir()
         (folder / "no-uidmap/newuidmap").symlink_to(shutil.which("false"))
-        (folder / "hosts").write_text(f"127.0.0.1 localhost\n{HUB} registry-1.docker.io\n{GHCR} ghcr.io\n{SILENT} registry.k8s.io\n")
+        (folder / "hosts").write_text(f"127.0.0.1 localhost\n{HUB} registry-1.docker.io\n{GHCR} ghcr.io\n")
         (folder / "passwd").write_text(f"root:x:0:0::/root:/bin/sh\nordinary:x:{UID}:{UID}::/:/bin/sh\n")
         for table in ("subuid", "subgid"):
             (folder / table).write_text("ordinary:900000000:65536\n")
@@ -141,7 +143,9 @@ class ForEveryUser:
 
     def test_postgres_initialises_its_data_as_its_own_user(self, mine: Cluster) -> None:
         kubectl = mine.kubectl
-        kubectl("run", "db", "--image=postgres:16", "--env=POSTGRES_PASSWORD=x")
+        # Changing the user must also work under the default seccomp filter.
+        filtered = {"spec": {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}}
+        kubectl("run", "db", "--image=postgres:16", "--env=POSTGRES_PASSWORD=x", f"--overrides={json.dumps(filtered)}")
         kubectl.wait("condition=Ready", "pod/db")
         with kubectl.follow("logs", "-f", "db") as lines:
             lines.until('will be owned by user "postgres"', 120)
@@ -311,16 +315,33 @@ class Once:
         mine.on("controlplane", "crictl", "rmi", "once:1")
         eventually(lambda: not kept.exists())
 
-    def test_the_catalogue_stands_in_only_for_a_registry_that_is_out_of_reach(self, mine: Cluster) -> None:
+    def test_the_catalogue_stands_in_only_while_the_host_has_no_route(self, mine: Cluster, world: World) -> None:
         run(mine, "absent", "nginx:1.26")
         assert "docker.io/library/nginx:1.26: not found (manifest unknown)" in event(mine, "absent", "Failed")
-        # With its queue full a server lets further callers wait, as a firewall does.
-        with socket.create_server((SILENT, 443), backlog=0), socket.create_connection((SILENT, 443)):
-            run(mine, "played", "registry.k8s.io/busybox", {"command": ["true"]})
-            assert re.search(r"Provided by the catalogue .*, because registry.k8s.io cannot be reached\.$", event(mine, "played", "Pulled"))
-        # It would refuse now, but is not asked again so soon; except for what has failed before.
-        assert "i/o timeout" in mine.refused("controlplane", "crictl pull registry.k8s.io/other")
-        assert "connection refused" in mine.refused("controlplane", "crictl pull registry.k8s.io/other")
+        registries.push(debian_images.app(world.layout, "real"), f"{LOCAL}/library/busybox:1.36")
+        hosts = world.folder / "hosts"
+        usual = hosts.read_text()
+        with contextlib.ExitStack() as stack:
+            stack.callback(hosts.write_text, usual)
+            hosts.write_text(usual.replace(HUB, UNROUTED))
+            for tag in ("1.35", "1.36"):
+                run(mine, f"played-{tag}", f"busybox:{tag}", {"command": ["true"]})
+                assert "because the host has no route to the internet" in event(mine, f"played-{tag}", "Pulled")
+                assert "is not the real image" in event(mine, f"played-{tag}", "StandInImage")
+
+            subprocess.run([judges.find("ip"), "route", "add", "default", "dev", "lo"], check=True)
+            stack.callback(subprocess.run, [judges.find("ip"), "route", "del", "default"], check=True)
+            hosts.write_text(usual.replace(HUB, SILENT))
+            # With its queue full a server lets further callers wait, as a slow network does.
+            with socket.create_server((SILENT, 443), backlog=0), socket.create_connection((SILENT, 443)):
+                run(mine, "refused", "busybox:1.35", {"command": ["true"]})
+                event(mine, "refused", "Pulling")
+                time.sleep(2.5)  # The delay is what is tested.
+            assert f"{SILENT}:443: connect: connection refused" in event(mine, "refused", "Failed")
+
+            hosts.write_text(usual)
+            run(mine, "replaced", "busybox:1.36")
+            assert output(mine, "replaced") == "real\n"
 
 
 class Offline:

@@ -36,4 +36,4 @@ def run(options: Any) -> int:
         print(json.dumps(report.document(options.name, findings), indent=2))
     else:
         print(report.text(options.name, findings, len(conditions.TABLE)))
-    return 1 if findings else 0
+    return 1 if finding.faults(findings) else 0

@@ -9,6 +9,7 @@ from typing import Any
 
 from kubette.component_base import tls_names, tls_words
 from kubette.component_base.run import StartupError
+from kubette.stdx import system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET
 
@@ -115,6 +116,8 @@ def trusting(ca_file: str = "") -> ssl.SSLContext:
     `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand has none.
     """
     context = ssl.create_default_context(cafile=ca_file or None)
+    if not ca_file:
+        system_trust.load(context)
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
 
@@ -131,7 +134,7 @@ def client_context(ca_file: str = "", cert_file: str = "", key_file: str = "", v
     elif ca_file:
         _load_ca(context, ca_file)
     else:
-        context.load_default_certs()
+        system_trust.load(context)
     if cert_file:
         _load(context, cert_file, key_file)
     return context

@@ -15,6 +15,12 @@ VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"
 
 
+def go_platform() -> str:
+    """Return the system and the architecture as Go names them, for instance `linux/arm64`."""
+    machine = platform.machine()
+    return "linux/" + {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}.get(machine, machine)
+
+
 def git_version() -> str:
     """For instance `v1.37.0`."""
     return os.environ.get(VARIABLE) or installed(os.path.basename(sys.argv[0]))
@@ -50,5 +56,5 @@ def version_info() -> dict[str, str]:
         "buildDate": "1970-01-01T00:00:00Z",
         "goVersion": f"python{platform.python_version()}",
         "compiler": platform.python_implementation().lower(),
-        "platform": "linux/" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine()),
+        "platform": go_platform(),
     }

@@ -15,6 +15,8 @@ from kubette.cri import api_pb2
 RUNTIME_SERVICE = "runtime.v1.RuntimeService"
 IMAGE_SERVICE = "runtime.v1.ImageService"
 # Where a kubeadm node's kubelet looks for its runtime.
+# Marks an image that only stands in for the real one, and its containers. The value says what runs instead.
+STAND_IN = "kubette.dev/stand-in"
 PROVIDED_BY = "kubette.dev/provided-by"  # an annotation of images: where the embedded runtime got it, in words
 SOCKET = "unix:///run/containerd/containerd.sock"
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from kubette.component_base import config_file, flags, run
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.flags import FlagError
+from kubette.component_base.version import go_platform
 from kubette.etcd import version
 from kubette.etcd.options import config, config_sources, flag_table, flag_usage
 from kubette.etcd.options.flag_table import Options
@@ -70,7 +71,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     except flags.VersionRequested:
         pass  # answered below
     server = version.server_version(dict(os.environ))
-    line = f"etcd Version: {server}\nGit SHA: kubette\nGo Version: python{sys.version.split()[0]}\nGo OS/Arch: linux/amd64"
+    line = f"etcd Version: {server}\nGit SHA: kubette\nGo Version: python{sys.version.split()[0]}\nGo OS/Arch: {go_platform()}"
     return run.run(FLAGS, words, _serve, version_line=line, stopped=_die_by)
 
 

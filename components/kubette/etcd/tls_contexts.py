@@ -13,6 +13,7 @@ from kubette.component_base import logs, tls, tls_words
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
+from kubette.stdx import system_trust
 
 log = logs.logger(__name__)
 _VERSIONS = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3, "": ssl.TLSVersion.MAXIMUM_SUPPORTED}
@@ -67,7 +68,7 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
     required = bool(files.ca_file) or files.client_cert_auth
     context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required)
     if required and not files.ca_file:
-        context.load_default_certs(ssl.Purpose.CLIENT_AUTH)
+        system_trust.load(context)
         context.verify_mode = ssl.CERT_REQUIRED
     _restrict(context, files)
     return context

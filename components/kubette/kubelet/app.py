@@ -78,7 +78,7 @@ async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> 
         found = certificates.client_config()
     except kubeconfig.KubeconfigError as error:
         raise StartupError(f"failed to run Kubelet: unable to load kubeconfig: {error}") from error
-    client = await stack.enter_async_context(Client(found, f"kubelet/{version.git_version()} (linux/amd64) kubernetes", "kubelet"))
+    client = await stack.enter_async_context(Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet"))
     if settings.rotate_certificates:
         scope = await stack.enter_async_context(Scope())
         scope.start(certificates.rotate(client), name="certificate rotation")
@@ -117,6 +117,7 @@ async def _run(settings: config.Config, client: Client | None, cri: CriClient, s
         settings.cgroup_root,
         settings.cpu_quota_period_s,
         cgroups.version == 2 and not settings.single_process_oom_kill,
+        seccomp_default=settings.seccomp_default,
     )
     first_s, longest_s = REDUCED if settings.features["ReduceDefaultCrashLoopBackOffDecay"] else (INITIAL_S, MAX_S)
     longest_s = settings.crash_loop_s_max or longest_s

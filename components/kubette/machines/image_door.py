@@ -17,7 +17,7 @@ from dataclasses import asdict
 from typing import Any
 
 from kubette.machines import image_users, layout, namespaces, spec
-from kubette.oci import errors, hosts, pull, reference, store, transport
+from kubette.oci import errors, hosts, network, pull, reference, store, transport
 from kubette.oci.credentials import Credentials
 
 REQUEST_BYTES_MAX = 4 << 20
@@ -30,19 +30,36 @@ def answer(connection: socket.socket, place: layout.Layout, cluster: spec.Cluste
     with connection.makefile("rb") as lines:
         request = json.loads(lines.readline(REQUEST_BYTES_MAX))
     connection.settimeout(None)
+    if request["method"] == "why_stand_in":
+        connection.sendall(json.dumps({"reason": _why_stand_in(place, cluster, request)}).encode() + b"\n")
+        return
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
     kept, pulling = store.Store(place.image_store), request["method"] == "pull"
     try:
         result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
     except (errors.ImageError, OSError) as error:
-        result = {"error": errors.cause(error), "kind": type(error).__name__}
+        result = {"error": errors.cause(error), "kind": _kind(error)}
     except Exception as error:  # the pod's event is where someone looks
         result = {"error": repr(error), "kind": ""}
     answered.set()
     with futures.ThreadPoolExecutor(1) as afterwards:
         futures.wait([afterwards.submit(kept.sync if pulling else kept.sweep)], 0 if pulling else SWEEP_WAIT_S)
         connection.sendall(json.dumps(result).encode() + b"\n")
+
+
+def _kind(error: Exception) -> str:
+    """Return the name of the nearest class in `errors`."""
+    return next((kind.__name__ for kind in type(error).__mro__ if kind.__module__ == errors.__name__), "")
+
+
+def _why_stand_in(place: layout.Layout, cluster: spec.Cluster, request: dict[str, Any]) -> str:
+    reason = network.why_stand_ins(cluster.offline)
+    if reason and request["image"]:
+        with contextlib.suppress(errors.ImageError, OSError):
+            if pull.may_be_at_hand(store.Store(place.image_store), reference.parse(request["image"]), request["urls"]):
+                return ""
+    return reason
 
 
 def _end_with_client(connection: socket.socket, answered: threading.Event) -> None:
@@ -55,7 +72,8 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
 def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
     if request["silence"]:
-        return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
+        with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
+            return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     way = transport.Transport(cluster.offline, request["patience_s"], functools.partial(_inner, cluster, pid, request["names"]))
     places = pull.repositories(image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]))

@@ -4,14 +4,17 @@ At `SOCKET` one JSON object on a line is answered by one; who hangs up has calle
 
     {"method": "pull", "machine", "image", "credentials", "hosts", "names", "patience_s", "silence"}  ->  {"image_id", "source", "silent"}
     {"method": "remove", "machine", "image_id"}                                                       ->  {}
-    either                                                                                            ->  {"error", "kind"}
+    {"method": "why_stand_in", "image", "urls"}                                                       ->  {"reason"}
+    any                                                                                               ->  {"error", "kind"}
 
-`hosts` is what the machine's certs.d says, `names` its /etc/hosts; with `silence`, a registry's recent failure, only the store is looked at.
+`hosts` is what the machine's certs.d says, `names` its /etc/hosts; with `silence`, a registry's recent failure, the store is looked at first.
+`urls` are the registry and the mirrors that the machine knows. An empty `reason` means that no stand-in may be used.
 `kind` is the name of a class of `errors`.
 """
 
 SOCKET = "/run/kubette/images.sock"
 STORE = "/var/lib/kubette/images"  # read-only
+CATALOGUE_PATHS = ("/own/v2", "/all/v2")  # how the catalogue's two mirrors end in the hosts.toml of a real containerd
 MACHINE_ID = "/etc/machine-id"
 # Below the runtime's root, written by it and read by the host, also while the machine has no power.
 RUNTIME_ROOT = "/var/lib/containerd"

@@ -25,6 +25,10 @@ class Offline(Unreachable):
     """None was tried: nothing is to leave the computer."""
 
 
+class NoRoute(Unreachable):
+    """No connection came about, and the host has neither a route to the internet nor a proxy."""
+
+
 class Silent(Unreachable):
     """No connection came about, and finding that out took all the time there was."""
 

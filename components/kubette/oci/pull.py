@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
 
-from kubette.oci import docker_config, hosts, index, manifests, registry, store, streams, transport
+from kubette.oci import docker_config, hosts, index, manifests, network, registry, store, streams, transport
 from kubette.oci.credentials import Credentials
-from kubette.oci.errors import Denied, ImageError, NotFound, Offline, Silent, Unreachable
+from kubette.oci.errors import Denied, ImageError, NoRoute, NotFound, Offline, Silent, Unreachable
 from kubette.oci.reference import Reference
 
 STALLS_MAX = 4  # attempts in a row that bring no byte
@@ -26,13 +26,27 @@ class Outcome:
 
 def repositories(image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials) -> list[registry.Repository]:
     """Where to ask. What the machine knows and the pod gives comes before the host's own settings."""
-    own = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "containerd/certs.d"
-    places = known or hosts.configured(image.registry, [own, *hosts.FOLDERS]) or [hosts.default(image.registry)]
+    places = known or _hosts_of_user(image) or [hosts.default(image.registry)]
+
+    def login(host_name: str) -> Credentials:
+        return docker_config.lookup(f"{host_name}/{image.path}")
 
     def credentials(host: hosts.Host) -> Credentials:
-        return given or docker_config.lookup(f"{host.name}/{image.path}")
+        return given or login(host.name)
 
-    return [registry.Repository(way, host, image, functools.partial(credentials, host)) for host in places]
+    return [registry.Repository(way, host, image, functools.partial(credentials, host), login) for host in places]
+
+
+def _hosts_of_user(image: Reference) -> list[hosts.Host]:
+    own = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "containerd/certs.d"
+    return hosts.configured(image.registry, [own, *hosts.FOLDERS])
+
+
+def may_be_at_hand(kept: store.Store, image: Reference, urls: Sequence[str]) -> bool:
+    """Return whether the image might be had without the internet: from the store, or from a mirror."""
+    known = urls or [host.url for host in _hosts_of_user(image)]
+    has_mirror = any(url != hosts.default(image.registry).url for url in known)
+    return has_mirror or kept.find(image.key) is not None
 
 
 def pull(kept: store.Store, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
@@ -67,7 +81,7 @@ def stored_copy(kept: store.Store, image: Reference, machine: str, failure: Imag
             raise failure
         digests = [name for name in contents.names_of(found.id) if name.startswith(f"{image.repository}@")]
         contents.add(found, list(dict.fromkeys([image.key, *digests])), [machine])
-    why = "the cluster is offline" if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
+    why = network.OFFLINE if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
     source = "kubette load" if found.loaded else f"the image store, because {why}"
     return Outcome(found.id, source, isinstance(failure, Silent))
 
@@ -83,10 +97,10 @@ def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Reposi
 
 
 def _most_telling(failures: Sequence[ImageError]) -> ImageError:
-    """An answer says more than none, and the registry's more than a mirror's."""
+    """An answer says more than none, and the registry's more than a mirror's. A missing route says least."""
     if not failures:
         return NotFound("no hosts with that capability in hosts.toml: not found")
-    return min(reversed(failures), key=lambda error: isinstance(error, Unreachable))
+    return min(reversed(failures), key=lambda error: (isinstance(error, Unreachable), isinstance(error, NoRoute)))
 
 
 def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str) -> index.Image:

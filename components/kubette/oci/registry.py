@@ -29,16 +29,28 @@ Response = http.client.HTTPResponse
 
 
 class Repository:
-    """Used by several threads. `credentials` is called when the registry asks who we are."""
+    """Used by several threads.
 
-    def __init__(self, way: transport.Transport, host: hosts.Host, image: Reference, credentials: Callable[[], Credentials]) -> None:
+    `credentials` is called when the registry asks who we are. `login` is called with the name of another host that the
+    registry has redirected to, if that host asks too: like containerd, we authenticate against each host by itself.
+    """
+
+    def __init__(
+        self,
+        way: transport.Transport,
+        host: hosts.Host,
+        image: Reference,
+        credentials: Callable[[], Credentials],
+        login: Callable[[str], Credentials] = lambda _: Credentials(),
+    ) -> None:
         self.host = host
         self.waited_s = 0.0  # because of 429
         self._transport, self._image, self._credentials = way, image, credentials
         self._base = f"{host.url}/{image.path}"
         # A mirror of several registries is told which one is meant.
         self._query = "" if host.name == hosts.default(image.registry).name else f"?ns={urllib.parse.quote(image.registry)}"
-        self._authorization = ""
+        self._login = login
+        self._authorizations: dict[str, str] = {}  # by origin; no other origin ever sees one
         self._credentials_trouble = ""
         self._authorizing = threading.Lock()
 
@@ -76,16 +88,19 @@ class Repository:
     def _request(self, method: str, path: str, headers: dict[str, str] | None = None) -> Response:
         """The answer after logging in and waiting, as far as these help."""
         accept = {"Accept": ", ".join([*manifests.MEDIA_TYPES, "*/*"]), **(headers or {})}
-        authorized, retries, waited_s = False, 0, 0.0
+        authorized: set[str] = set()
+        retries = 0
+        waited_s = 0.0
         while True:
-            sent = self._authorization
-            response, own = self._ask(method, path, accept, {**self.host.headers, **({"Authorization": sent} if sent else {})})
-            if response.status == 401 and own and not authorized:
+            sent = dict(self._authorizations)
+            response, origin = self._ask(method, path, accept, sent)
+            if response.status == 401 and origin not in authorized and len(authorized) < REDIRECTS_MAX:
                 response.close()
                 with self._authorizing:
-                    if self._authorization == sent:
-                        self._authorization = self._authorize(response.headers.get_all("WWW-Authenticate") or [])
-                authorized = True
+                    if self._authorizations.get(origin) == sent.get(origin):
+                        challenges = response.headers.get_all("WWW-Authenticate") or []
+                        self._authorizations[origin] = self._authorize(origin, challenges)
+                authorized.add(origin)
                 continue
             if response.status != 429 and response.status not in _PASSING:
                 return response
@@ -94,11 +109,16 @@ class Repository:
                 if retries == RETRIES_MAX or waited_s + delay_s > WAIT_S_MAX:
                     raise self._refusal(response, method, path)
             time.sleep(delay_s)
-            retries, waited_s, authorized = retries + 1, waited_s + delay_s, False
+            retries += 1
+            waited_s += delay_s
+            authorized.clear()
             if response.status == 429:
                 self.waited_s += delay_s
 
-    def _ask(self, method: str, path: str, headers: dict[str, str], private: dict[str, str]) -> tuple[Response, bool]:
+    def _ask(self, method: str, path: str, headers: dict[str, str], authorizations: dict[str, str]) -> tuple[Response, str]:
+        private = {origin: {"Authorization": value} for origin, value in authorizations.items()}
+        own = _origin(self._base)
+        private[own] = {**self.host.headers, **private.get(own, {})}
         try:
             return self._follow(method, f"{self._base}/{path}{self._query}", headers, private)
         except (transport.NoTls, errors.Unreachable) as error:
@@ -106,17 +126,22 @@ class Repository:
             if not (self.host.plain_too and self._base.startswith("https:") and (other_port or isinstance(error, transport.NoTls))):
                 raise
         self._base = self._base.replace("https:", "http:", 1)
-        return self._ask(method, path, headers, private)
+        return self._ask(method, path, headers, authorizations)
 
-    def _follow(self, method: str, url: str, headers: dict[str, str], private: dict[str, str], body: bytes | None = None) -> tuple[Response, bool]:
-        """The answer behind redirections, and whether it is from the server that was asked: no other sees `private` and `body`."""
-        origin = url.split("/")[:3]
+    def _follow(
+        self, method: str, url: str, headers: dict[str, str], private: dict[str, dict[str, str]], body: bytes | None = None
+    ) -> tuple[Response, str]:
+        """Return the response behind redirects, and its origin.
+
+        `private` has the headers for each origin. Only the first origin sees `body`.
+        """
+        first = _origin(url)
         for _ in range(REDIRECTS_MAX):
-            own = url.split("/")[:3] == origin
-            sent = {"User-Agent": f"kubette/{kubette.__version__}", **headers, **(private if own else {})}
-            response = self._transport.send(self.host, method, url, sent, body if own else None)
+            origin = _origin(url)
+            sent = {"User-Agent": f"kubette/{kubette.__version__}", **headers, **private.get(origin, {})}
+            response = self._transport.send(self.host, method, url, sent, body if origin == first else None)
             if response.status not in _REDIRECTS or "Location" not in response.headers:
-                return response, own
+                return response, origin
             response.close()
             try:
                 url = urllib.parse.urljoin(url, response.headers["Location"])
@@ -124,9 +149,17 @@ class Repository:
                 raise ImageError(f"failed to parse Location header: {error}") from error
         raise ImageError(f"stopped after {REDIRECTS_MAX} redirects")
 
-    def _authorize(self, challenges: list[str]) -> str:
+    def _credentials_for(self, origin: str) -> Credentials:
+        if origin == _origin(self._base):
+            return self._credentials()
+        scheme, _, host_name = origin.partition("://")
+        if scheme != "https" and self._base.startswith("https:"):
+            return Credentials()  # A redirect must not make us send a password in plain text.
+        return self._login(host_name)
+
+    def _authorize(self, origin: str, challenges: list[str]) -> str:
         try:
-            known = self._credentials()
+            known = self._credentials_for(origin)
         except ImageError as error:  # a broken helper is no reason to go without public images
             known, self._credentials_trouble = Credentials(), f" ({error})"
         if known.registry_token:
@@ -162,7 +195,9 @@ class Repository:
                 response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode())
             else:
                 method, headers = "GET", {"Authorization": transport.basic(known.username, known.password)} if known else {}
-                response, _ = self._follow(method, f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}", {}, headers)
+                response, _ = self._follow(
+                    method, f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}", {}, {_origin(realm): headers}
+                )
             with response:
                 if response.status != 200:
                     kind = Denied if response.status in (400, 401, 403) else ImageError
@@ -188,6 +223,11 @@ class Repository:
             return Denied(f"{_DENIED}: {text}{self._credentials_trouble}")
         delay_s = _retry_after_s(response)
         return ImageError(text + (f" (the registry asks to wait {delay_s:.0f}s)" if delay_s else ""))
+
+
+def _origin(url: str) -> str:
+    """Return `scheme://host:port`."""
+    return "/".join(re.split("[/?#]", url)[:3])
 
 
 def _body(response: Response) -> bytes:

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import errno
 import functools
 import http.client
 import ipaddress
@@ -15,9 +16,9 @@ import urllib.parse
 import urllib.request
 from collections.abc import Callable
 
-from kubette.oci import errors, hosts
+from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
-from kubette.stdx import descriptors
+from kubette.stdx import descriptors, system_trust
 
 CONNECT_TIMEOUT_S = 30.0
 READ_TIMEOUT_S = 60.0
@@ -28,8 +29,16 @@ class NoTls(ImageError):
     """The server answered in plain HTTP."""
 
 
+class _Nowhere(Unreachable):
+    """The name has no address, or no route leads to the address."""
+
+
+class _SilentResolver(_Nowhere, Silent):
+    """The name server did not answer in time."""
+
+
 class Transport:
-    """`patience_s` is for the first connection. `inner` answers, for a host's name that only the cluster knows, a socket of the cluster's
+    """`patience_s` is for each connection, with its name lookup. `inner` answers, for a host's name that only the cluster knows, a socket of the cluster's
     network and the address there."""
 
     def __init__(
@@ -64,7 +73,6 @@ class Transport:
             if proxy is not None and url.scheme == "https":
                 sock.settimeout(self._patience_s)
                 _tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
-                self._patience_s = CONNECT_TIMEOUT_S
             elif proxy is not None:
                 target, headers = url.geturl(), {**headers, **_proxy_headers(proxy)}
             sock.settimeout(READ_TIMEOUT_S)
@@ -87,15 +95,14 @@ class Transport:
         elif hosts.is_loopback(name):
             sock = _dial("localhost" if name.endswith(".localhost") else name, port, self._patience_s)
         elif self._offline:
-            raise errors.Offline("the cluster is offline")
+            raise errors.Offline(network.OFFLINE)
         elif (proxy := _proxy_for(url)) is not None:
             try:
                 sock = _dial(*_address(proxy), self._patience_s)
             except ImageError as error:
                 raise error.within("proxyconnect tcp") from error
         else:
-            sock = _dial(name, port, self._patience_s)
-            self._patience_s = CONNECT_TIMEOUT_S  # there is a network
+            sock = _dial_outside(name, port, self._patience_s)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return sock, proxy
 
@@ -140,7 +147,9 @@ def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult
         except TimeoutError as error:
             raise Silent("proxyconnect tcp: i/o timeout") from error
         if answer.status != 200:
-            raise Unreachable(f"proxyconnect tcp: {answer.status} {answer.reason}")
+            # With a status below 500 the proxy refuses; otherwise it could not reach the registry either.
+            kind = errors.Denied if answer.status < 500 else Unreachable
+            raise kind(f"proxyconnect tcp: {answer.status} {answer.reason}")
 
 
 @functools.cache
@@ -149,7 +158,7 @@ def _context(authorities: str, client: str, skip_verify: bool) -> ssl.SSLContext
     if skip_verify:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     else:
-        context.load_default_certs()
+        system_trust.load(context)
     if authorities:
         context.load_verify_locations(cadata=authorities.encode("ascii", "ignore").decode())
     if client:
@@ -169,7 +178,8 @@ def _connected(sock: socket.socket, address: tuple[object, ...], timeout_s: floa
         where = f"[{address[0]}]:{address[1]}" if sock.family == socket.AF_INET6 else f"{address[0]}:{address[1]}"
         if isinstance(error, TimeoutError):
             raise Silent(f"dial tcp {where}: i/o timeout") from error
-        raise Unreachable(f"dial tcp {where}: connect: {errors.cause(error)}") from error
+        kind = _Nowhere if error.errno in (errno.ENETUNREACH, errno.EADDRNOTAVAIL) else Unreachable
+        raise kind(f"dial tcp {where}: connect: {errors.cause(error)}") from error
     return sock
 
 
@@ -187,10 +197,10 @@ def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.Address
     try:
         found = answers.get(timeout=timeout_s)
     except queue.Empty:
-        raise Silent(f"dial tcp: lookup {name}: i/o timeout") from None
+        raise _SilentResolver(f"dial tcp: lookup {name}: i/o timeout") from None
     if isinstance(found, Exception):
         unknown = isinstance(found, socket.gaierror) and found.errno in (socket.EAI_NONAME, socket.EAI_NODATA)
-        raise Unreachable(f"dial tcp: lookup {name}: {'no such host' if unknown else errors.cause(found)}")
+        raise _Nowhere(f"dial tcp: lookup {name}: {'no such host' if unknown else errors.cause(found)}")
     return sorted(found, key=lambda one: [other for other in found if other[0] == one[0]].index(one))
 
 
@@ -206,7 +216,7 @@ def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
         except ImageError as error:
             outcomes.put(error)
         except OSError as error:  # a kernel without this family
-            outcomes.put(Unreachable(f"dial tcp: socket: {errors.cause(error)}"))
+            outcomes.put(_Nowhere(f"dial tcp: socket: {errors.cause(error)}"))
 
     failures: list[ImageError] = []
     count = len(waiting)
@@ -218,4 +228,15 @@ def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
             if isinstance(outcome, socket.socket):
                 return outcome
             failures.append(outcome)
-    raise next((failure for failure in failures if isinstance(failure, Silent)), failures[-1])
+    # A timeout says most, and an address without a route says least.
+    raise min(reversed(failures), key=lambda failure: (not isinstance(failure, Silent), isinstance(failure, _Nowhere)))
+
+
+def _dial_outside(name: str, port: int, timeout_s: float) -> socket.socket:
+    """Dial first and judge afterwards: a registry on the local network needs no route to the internet."""
+    try:
+        return _dial(name, port, timeout_s)
+    except _Nowhere as error:
+        if network.why_stand_ins(offline=False):
+            raise errors.NoRoute(str(error)) from error
+        raise

@@ -1,24 +1,20 @@
 """The host's image store as one machine sees it: read through a read-only mount, changed by asking at the door (`oci/door.py`)."""
 
-import asyncio
-import contextlib
-import json
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.oci import door, errors, hosts, index, layers
+from kubette.oci import door, door_client, errors, hosts, index, layers
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
 from kubette.stdx import clock, id_maps
 
 log = logs.logger(__name__)
 
-PATIENCE_S = 2.0  # for name and connection, until a registry counts as out of reach
-SECOND_PATIENCE_S = 15.0  # for an image that nothing can stand in for, on a network that may only be slow
-SILENCE_S = 60.0  # so long a registry that was waited for in vain is not waited for again
-_KINDS = {kind.__name__: kind for kind in (errors.NotFound, errors.Denied, errors.Unreachable, errors.Offline, errors.Silent)}
+PATIENCE_S = 30.0  # for a name lookup and a connection together
+SECOND_PATIENCE_S = 90.0  # for an image that has failed for lack of time, on a network that may only be slow
+SILENCE_S = 60.0  # After a registry has timed out, the store's copies are used for this long without asking it.
 
 
 class HostStore:
@@ -83,19 +79,9 @@ class HostStore:
 
     async def _ask(self, **request: Any) -> Any:
         try:
-            reader, writer = await asyncio.open_unix_connection(self._socket, limit=4 << 20)
-        except OSError as error:
-            raise errors.Offline(f"dial unix {self._socket}: {errors.cause(error)}") from error
-        with contextlib.closing(writer):
-            writer.write(json.dumps({**request, "machine": self._machine}).encode() + b"\n")
-            line = await reader.readline()
-        self._version = object()  # two changes within one tick of the file system's clock may look alike
-        if not line:
-            raise errors.ImageError("the host's process for images ended without an answer")
-        answer = json.loads(line)
-        if "error" in answer:
-            raise _KINDS.get(answer["kind"], errors.ImageError)(answer["error"])
-        return answer
+            return await door_client.ask({**request, "machine": self._machine}, self._socket)
+        finally:
+            self._version = object()  # two changes within one tick of the file system's clock may look alike
 
 
 def _text(path: str) -> str:

@@ -2,7 +2,8 @@
 
 1. The cluster's own images are the catalogue's, always.
 2. Every other image is asked of its registry, and the registry's answer counts.
-3. Where the registry cannot be reached: the copy in the host's store; without one the catalogue's stand-in; without one the pull fails.
+3. Where the registry cannot be reached: the copy in the host's store.
+4. Only if the cluster is offline or the host has no route: the catalogue's stand-in. Otherwise the pull fails.
 
 Which of the store's images this machine has is written in the store; which of the catalogue's, in one file here.
 """
@@ -14,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kubette.cri import api_pb2, services
-from kubette.oci import errors, index, reference
+from kubette.oci import errors, index, network, reference
 from kubette.oci.credentials import Credentials
 from kubette.runtime import host_store, image_catalogue
 from kubette.runtime.errors import CriError
@@ -56,6 +57,9 @@ class Pulled:
         is_number = user.isdecimal() and len(user) <= 10
         words = [*([f"provided by {self.entry.described}"] if self.entry.described else []), *(self.stored.notes if self.stored else ())]
         told = "; ".join(words).encode(errors="replace").decode()  # names of files are any bytes
+        annotations = {services.PROVIDED_BY: told} if told else {}
+        if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
+            annotations[services.STAND_IN] = self.entry.described
         return api_pb2.Image(
             id=self.id,
             repo_tags=self.tags,
@@ -63,7 +67,7 @@ class Pulled:
             size=self.entry.size,
             uid=api_pb2.Int64Value(value=int(user)) if is_number else None,
             username="" if is_number else user,
-            spec=api_pb2.ImageSpec(image=self.name_for(""), annotations={services.PROVIDED_BY: told} if told else {}),
+            spec=api_pb2.ImageSpec(image=self.name_for(""), annotations=annotations),
             pinned=self.entry.pinned,
         )
 
@@ -89,7 +93,7 @@ class Images:
         self._real: list[Pulled] = []
         self._real_of: object = None
         self._sources: dict[str, str] = {}  # of real images, by id: where the last pull found it
-        self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull failed for want of a connection
+        self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull timed out
         if path.exists():
             for name in json.loads(path.read_text()):
                 repository, _, tag = name.rpartition(":")
@@ -143,13 +147,16 @@ class Images:
         try:
             image_id, source = await self.host.pull(wanted, credentials, insisting=wanted.key in self._missed)
         except errors.Offline:
-            return self._play(wanted, "the cluster is offline")
-        except errors.Unreachable:
-            if self._entry(wanted) is None:
-                self._missed.append(wanted.key)
+            return self._play(wanted, network.OFFLINE)
+        except errors.NoRoute:
             if known is None:
                 raise
-            return self._play(wanted, f"{wanted.registry} cannot be reached")
+            return self._play(wanted, network.NO_ROUTE)
+        except errors.ImageError as error:
+            self._forget([wanted.key] if wanted.key in self._played else [])
+            if isinstance(error, errors.Silent):
+                self._missed.append(wanted.key)
+            raise
         self._sources[image_id] = source
         return image_id
 

@@ -19,7 +19,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
-from kubette.runtime import identity, syscalls, sysctls
+from kubette.runtime import identity, seccomp, syscalls, sysctls
 from kubette.runtime.one_id import interception
 
 _KINDS = {
@@ -206,10 +206,23 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
     _chdir(process, create_cwd)
     if agent is not None:
         interception.install(agent, process["capabilities"])
+    # As runc: the filter comes last if no_new_privs allows that, and otherwise while we still have CAP_SYS_ADMIN.
+    if not process["no_new_privs"]:
+        _filter_calls(process)
     try:
         identity.become(process)
     except OSError as error:
         raise LaunchError(f"unable to setup user {process['user']}:{process['gid']}: {os.strerror(error.errno or 0).lower()}") from error
+    if process["no_new_privs"]:
+        _filter_calls(process)
+
+
+def _filter_calls(process: dict[str, Any]) -> None:
+    if program := process.get("seccomp"):
+        try:
+            seccomp.install(bytes.fromhex(program))
+        except OSError as error:
+            raise LaunchError(f"unable to init seccomp: {_describe(error).lower()}") from error
 
 
 def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | None) -> NoReturn:

@@ -71,7 +71,8 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     assert (found.max_pods, found.port, found.pods_per_core) == (3, 3, 3)
     told = capsys.readouterr().err
     assert told.count("has no effect on this node") == 1
-    assert "seccompDefault: the container runtime has no seccomp" in told
+    assert "clientCertificateKeyAlgorithm: keys are ECDSA P-256" in told
+    assert "seccompDefault" not in told
 
 
 def test_headers_for_the_server_of_manifests_are_pairs() -> None:

@@ -87,6 +87,7 @@ class Config:
     cgroup_root: str = ""
     cgroups_per_qos: bool = True
     single_process_oom_kill: bool = False
+    seccomp_default: bool = False
     pod_pids_limit: int = -1
     runtime_timeout_s: float = 120.0
     max_pods: int = 110
@@ -386,6 +387,7 @@ _PLAIN = {
     "cgroup_root": "cgroupRoot",
     "cgroups_per_qos": "cgroupsPerQOS",
     "single_process_oom_kill": "singleProcessOOMKill",
+    "seccomp_default": "seccompDefault",
     "pod_cidr": "podCIDR",
     "log_files_max": "containerLogMaxFiles",
     "pulls_per_s": "registryPullQPS",

@@ -185,7 +185,7 @@ FIELDS: dict[str, Field] = {
     "reservedMemory": Field(OBJECTS, idle=_NO_NUMA),
     "enableProfilingHandler": Field(BOOL, idle=_PROFILE, default=True),
     "enableDebugFlagsHandler": Field(BOOL, idle=_PROFILE, default=True),
-    "seccompDefault": Field(BOOL, "seccomp-default", idle="the container runtime has no seccomp"),
+    "seccompDefault": Field(BOOL, "seccomp-default"),
     "memoryThrottlingFactor": Field(FLOAT, idle=_NO_GROUPS, default=0.9),
     "memoryReservationPolicy": Field(TEXT, since=36, idle=_NO_GROUPS, default="None"),
     "registerWithTaints": Field(OBJECTS, "register-with-taints"),

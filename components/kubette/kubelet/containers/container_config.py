@@ -10,10 +10,10 @@ from typing import Any
 
 from kubette.api import qos
 from kubette.apimachinery import quantity
-from kubette.cri import api_pb2
+from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import network_files
 from kubette.kubelet.cri.runtime_state import Container
-from kubette.kubelet.decisions import environment, quality_of_service, sysctls
+from kubette.kubelet.decisions import app_armor, environment, quality_of_service, sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
@@ -57,6 +57,7 @@ class NodeFacts:
     cgroup_root: str = ""
     cpu_quota_period_s: float = 0.1  # 0: limits of processor time are not enforced
     oom_kills_container: bool = False  # The kernel kills all processes of a container together (cgroup v2).
+    seccomp_default: bool = False  # A container that names no seccomp profile gets RuntimeDefault.
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +85,7 @@ class ContainerInputs:
     image_user: str = ""
     target_id: str = ""  # ephemeral containers: whose processes to see
     volume_images: dict[str, api_pb2.ImageSpec] = field(default_factory=dict)  # by the name of the image volume
+    stand_in: str = ""  # what runs instead of the real image, if anything
 
 
 def pod_log_directory(pod: Pod, root: str) -> str:
@@ -102,8 +104,11 @@ def cgroup_parent(pod: Pod, driver: str, root: str = "") -> str:
 
 
 def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:
-    """The sandbox of one attempt. Raises ValueError for a name that no kernel takes."""
+    """The sandbox of one attempt. Raises ValueError for a name that no kernel takes, and for a user namespace."""
     spec = pod["spec"]
+    if spec.get("hostUsers") is False:
+        # This kubelet assigns no ranges of ids, and an older runtime would ignore the request.
+        raise ValueError("can't set `spec.hostUsers: false`, runtime does not support user namespaces")
     hostname = network_files.kernel_hostname(pod, node.cluster_domain)
     config = api_pb2.PodSandboxConfig(
         metadata=api_pb2.PodSandboxMetadata(name=pod_spec.name(pod), namespace=pod_spec.namespace(pod), uid=pod_spec.uid(pod), attempt=attempt),
@@ -140,7 +145,8 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
             target.value = int(context[name])
     security.supplemental_groups.extend(_groups(context))
     security.supplemental_groups_policy = _groups_policy(pod)
-    security.seccomp.CopyFrom(_profile(context.get("seccompProfile")))
+    # As upstream: the pod's own profile need not allow what the pause process does.
+    security.seccomp.profile_type = api_pb2.SecurityProfile.RuntimeDefault
     return config
 
 
@@ -162,17 +168,15 @@ def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
     )
     if target_id:
         options.pid, options.target_id = api_pb2.TARGET, target_id
-    if spec.get("hostUsers") is False:
-        options.userns_options.mode = api_pb2.POD
     return options
 
 
-def _profile(profile: Object | None) -> api_pb2.SecurityProfile:
+def _profile(profile: Object | None, directory: str = "") -> api_pb2.SecurityProfile:
     kind = (profile or {}).get("type")
     if kind == "RuntimeDefault":
         return api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.RuntimeDefault)
     if kind == "Localhost":
-        reference = f"/var/lib/kubelet/seccomp/{(profile or {}).get('localhostProfile', '')}"
+        reference = f"{directory}{(profile or {}).get('localhostProfile', '')}"
         return api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.Localhost, localhost_ref=reference)
     return api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.Unconfined)
 
@@ -185,9 +189,9 @@ def effective_security_context(pod: Pod, container: Object) -> Object:
 
 
 def without_effect(pod: Pod, container: Object) -> list[str]:
-    """The parts of the security context that ask for a confinement which the runtime does not have."""
+    """The parts of the security context that ask for a confinement which a node may run the container without."""
     context = effective_security_context(pod, container)
-    asked = [name for name in ("seccompProfile", "appArmorProfile") if (context.get(name) or {}).get("type") == "RuntimeDefault"]
+    asked = ["seccompProfile"] if (context.get("seccompProfile") or {}).get("type") == "RuntimeDefault" else []
     return [*asked, *(["seLinuxOptions"] if context.get("seLinuxOptions") else [])]
 
 
@@ -256,7 +260,9 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
         number: Any = api_pb2.Signal.Value(f"SIGNAL_{str(stop_signal).replace('+', 'PLUS').replace('-', 'MINUS')}")
         config.stop_signal = number
     config.linux.resources.CopyFrom(linux_resources(pod, container, node))
-    config.linux.security_context.CopyFrom(_security(pod, container, inputs))
+    config.linux.security_context.CopyFrom(_security(pod, container, inputs, node))
+    if inputs.stand_in:
+        config.annotations[services.STAND_IN] = inputs.stand_in
     return config
 
 
@@ -311,9 +317,10 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
     )
 
 
-def _security(pod: Pod, container: Object, inputs: ContainerInputs) -> api_pb2.LinuxContainerSecurityContext:
+def _security(pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts) -> api_pb2.LinuxContainerSecurityContext:
     context = effective_security_context(pod, container)
     privileged = bool(context.get("privileged"))
+    default_seccomp = {"type": "RuntimeDefault"} if node.seccomp_default else None
     security = api_pb2.LinuxContainerSecurityContext(
         privileged=privileged,
         namespace_options=_namespaces(pod, inputs.target_id),
@@ -321,8 +328,10 @@ def _security(pod: Pod, container: Object, inputs: ContainerInputs) -> api_pb2.L
         no_new_privs=context.get("allowPrivilegeEscalation") is False,
         supplemental_groups=_groups(pod["spec"].get("securityContext") or {}),
         supplemental_groups_policy=_groups_policy(pod),
-        seccomp=_profile(context.get("seccompProfile")),
+        seccomp=_profile(context.get("seccompProfile") or default_seccomp, "/var/lib/kubelet/seccomp/"),
     )
+    if profile := app_armor.profile_of(pod, container):
+        security.apparmor.CopyFrom(_profile(profile))
     capabilities = context.get("capabilities") or {}
     security.capabilities.add_capabilities.extend(capabilities.get("add") or [])
     security.capabilities.drop_capabilities.extend(capabilities.get("drop") or [])

@@ -15,7 +15,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.oci import credentials, errors, reference
+from kubette.oci import credentials, door_client, errors, reference
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
@@ -31,6 +31,7 @@ class ImageInfo:
     ref: str
     uid: int | None
     user: str
+    stand_in: str = ""  # what runs instead of the real image, if anything
 
 
 class ImageManager:
@@ -68,7 +69,7 @@ class ImageManager:
             self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
             raise StartError("ImageInspectError", text) from error
         policy = container.get("imagePullPolicy") or "IfNotPresent"
-        if image is not None and policy != "Always":
+        if image is not None and policy != "Always" and not await _must_give_way(image, wanted, policy):
             self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name)
             return _info(image, image.id)
         if policy == "Never":
@@ -138,8 +139,16 @@ class ImageManager:
             del self._errors[key]
 
 
+async def _must_give_way(image: api_pb2.Image, wanted: str, policy: str) -> bool:
+    """A stand-in counts as present only while the real image cannot be had."""
+    if services.STAND_IN not in image.spec.annotations:
+        return False
+    return not await door_client.why_stand_in(None if policy == "Never" else reference.parse(with_tag(wanted)))
+
+
 def _info(image: api_pb2.Image, ref: str) -> ImageInfo:
-    return ImageInfo(ref or image.id, image.uid.value if image.HasField("uid") else None, image.username)
+    uid = image.uid.value if image.HasField("uid") else None
+    return ImageInfo(ref or image.id, uid, image.username, image.spec.annotations.get(services.STAND_IN, ""))
 
 
 def with_tag(image: str) -> str:

@@ -8,7 +8,7 @@ import contextlib
 import json
 import os
 import shutil
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -16,7 +16,7 @@ from typing import Any
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.cri import api_pb2
-from kubette.kubelet.containers import container_config, container_stopper, event_texts, lifecycle_hooks, network_files
+from kubette.kubelet.containers import container_config, container_stopper, event_texts, lifecycle_hooks, network_files, shortfalls
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.containers.container_config import BindMount, NodeFacts
 from kubette.kubelet.containers.container_stopper import ContainerStopper
@@ -81,10 +81,12 @@ class PodRunner:
         self._stopper = ContainerStopper(cri, recorder, clock)
         # uid -> container name -> why it waits
         self.waiting: dict[str, dict[str, tuple[str, str]]] = {}
+        self._told: dict[str, set[shortfalls.Shortfall]] = {}  # by uid
 
     def forget(self, uid: str) -> None:
         """The pod is gone."""
         self.waiting.pop(uid, None)
+        self._told.pop(uid, None)
         self._backoff.forget(f"{uid}/")
         self._images.forget(uid)
 
@@ -196,8 +198,18 @@ class PodRunner:
         except StartError as error:
             self._recorder.pod(pod, WARNING, "Failed", f"Error: {error.message}", name)
             raise
+        self._warn(pod, name, shortfalls.of_image(container["image"], image.stand_in))
+        self._warn(pod, name, shortfalls.of_container(pod, container, self._cri.abilities))
         if hook := (container.get("lifecycle") or {}).get("postStart"):
             await self._post_start(pod, container, container_id, hook, sandbox)
+
+    def _warn(self, pod: pod_spec.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
+        """Tell each once for a pod: repeated at every restart, they would use up its share of events."""
+        for shortfall in found:
+            told = self._told.setdefault(pod_spec.uid(pod), set())
+            if shortfall not in told:
+                told.add(shortfall)
+                self._recorder.pod(pod, WARNING, shortfall.reason, shortfall.message, container)
 
     async def _volume_images(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: _Sandbox) -> dict[str, api_pb2.ImageSpec]:
         """The images of the image volumes that the container mounts, by volume name. Each is pulled once in a sync. Raises StartError."""
@@ -217,6 +229,7 @@ class PodRunner:
             pulled = sandbox.image_volumes[name]
             if isinstance(pulled, StartError):
                 raise pulled
+            self._warn(pod, container["name"], shortfalls.of_image(reference, pulled.stand_in))
             images[name] = api_pb2.ImageSpec(image=pulled.ref, user_specified_image=reference)
         return images
 
@@ -246,9 +259,9 @@ class PodRunner:
             (Path(sandbox.config.log_directory) / name).mkdir(parents=True, exist_ok=True)
         except (environment.InvalidEnvironment, container_config.InvalidContainer, OSError) as error:
             raise StartError("CreateContainerConfigError", str(error)) from error
-        if idle := container_config.without_effect(pod, container):
-            log.info("Some of the security context has no effect with this runtime", pod=pod_spec.key(pod), container=name, fields=",".join(idle))
-        inputs = container_config.ContainerInputs(image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images)
+        inputs = container_config.ContainerInputs(
+            image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images, image.stand_in
+        )
         return container_config.container_config(pod, container, inputs, self.node)
 
     async def _create_and_start(self, pod: pod_spec.Pod, config: api_pb2.ContainerConfig, sandbox: _Sandbox) -> str:

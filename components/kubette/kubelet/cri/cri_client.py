@@ -47,6 +47,17 @@ def _error(error: grpc.RpcError) -> CriError:
     return CriError(code, str(error.details() or ""))  # type: ignore[attr-defined]
 
 
+def _detail(document: str, *path: str) -> Any:
+    """Return a member of a runtime's verbose JSON, whose form CRI does not define, or None."""
+    try:
+        found = json.loads(document)
+        for name in path:
+            found = found[name]
+    except (ValueError, KeyError, TypeError):
+        return None
+    return found
+
+
 class CriClient:
     """Both services over one channel; use as an async context manager."""
 
@@ -95,11 +106,18 @@ class CriClient:
 
     async def status(self) -> dict[str, tuple[bool, str, str]]:
         """Condition type -> (status, reason, message). `abilities` is what the runtime can do besides."""
-        answer = await self._call(self._runtime.Status, api_pb2.StatusRequest(), 10)
+        answer = await self._call(self._runtime.Status, api_pb2.StatusRequest(verbose=True), 10)
         handlers = tuple(
             (handler.name, handler.features.recursive_read_only_mounts, handler.features.user_namespaces) for handler in answer.runtime_handlers
         )
-        self.abilities = Abilities(handlers, answer.features.supplemental_groups_policy)
+        settings = answer.info.get("config", "")
+        enforced = _detail(settings, "enforcedLimits")
+        self.abilities = Abilities(
+            handlers,
+            answer.features.supplemental_groups_policy,
+            unenforced_limits=() if enforced is None else tuple(name for name in ("cpu", "memory") if name not in enforced),
+            lacks_seccomp=_detail(settings, "seccomp") == "unsupported",
+        )
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}
 
     async def cgroup_driver(self) -> str:
@@ -265,8 +283,15 @@ class CriClient:
         return list((await self._call(self._images.ListImages, api_pb2.ListImagesRequest())).images)
 
     async def image(self, reference: str) -> api_pb2.Image | None:
-        answer = await self._call(self._images.ImageStatus, api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=reference)))
-        return answer.image if answer.HasField("image") and answer.image.id else None
+        request = api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=reference), verbose=True)
+        answer = await self._call(self._images.ImageStatus, request)
+        if not answer.HasField("image") or not answer.image.id:
+            return None
+        image: api_pb2.Image = answer.image
+        # containerd shows an image's labels only among its verbose details.
+        if stand_in := _detail(answer.info.get("info", ""), "imageSpec", "config", "Labels", services.STAND_IN):
+            image.spec.annotations[services.STAND_IN] = str(stand_in)
+        return image
 
     async def pull(self, reference: str, auth: api_pb2.AuthConfig | None, sandbox: api_pb2.PodSandboxConfig | None) -> str:
         spec = api_pb2.ImageSpec(image=reference, user_specified_image=reference)

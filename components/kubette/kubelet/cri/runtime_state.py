@@ -45,6 +45,9 @@ class Abilities:
 
     handlers: tuple[tuple[str, bool, bool], ...] = ()
     strict_groups: bool = False
+    # Only kubette's own runtime reports the following.
+    unenforced_limits: tuple[str, ...] = ()
+    lacks_seccomp: bool = False
 
     @property
     def has_recursive_read_only(self) -> bool:

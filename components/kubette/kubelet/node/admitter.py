@@ -6,13 +6,15 @@ A kubelet that starts anew judges its running pods again, as upstream's does.
 from dataclasses import dataclass, field
 
 from kubette.component_base import version
-from kubette.kubelet.decisions import admission, preemption
+from kubette.kubelet.decisions import admission, app_armor, preemption
 from kubette.kubelet.decisions.admission import Rejection
+from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
 NO_STRICT_GROUPS = Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
+NO_APP_ARMOR = Rejection("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +48,8 @@ def judge(node: NodeState, pod: Pod, active: list[Pod], now: float) -> Verdict:
 
 def _first_start(node: NodeState, pod: Pod, now: float) -> Rejection | None:
     """The reasons that keep a pod from starting, but do not end one that already runs."""
+    if app_armor.is_required(pod) and not machine.has_app_armor():
+        return NO_APP_ARMOR
     is_strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
     # Until the runtime has answered, nothing is known of its abilities.
     if is_strict and node.runtime_conditions and not node.abilities.strict_groups and version.major_minor() >= (1, 33):

@@ -126,3 +126,12 @@ def _interface_address(name: str) -> str:
         except OSError:
             return ""
     return socket.inet_ntoa(answer[20:24])
+
+
+def has_app_armor() -> bool:
+    """Return whether AppArmor is enabled and its file system is mounted on this machine."""
+    try:
+        with open("/sys/module/apparmor/parameters/enabled") as switch:
+            return switch.read().startswith("Y") and os.path.exists("/sys/kernel/security/apparmor")
+    except OSError:
+        return False

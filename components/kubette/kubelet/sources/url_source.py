@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 import aiohttp
 
 from kubette.apimachinery import timestamps
-from kubette.component_base import config_file, logs
+from kubette.component_base import config_file, logs, tls
 from kubette.component_base.config_file import ConfigFileError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
@@ -63,7 +63,8 @@ class UrlSource:
 
     async def run(self) -> None:
         """Ask until cancelled."""
-        async with aiohttp.ClientSession(headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)) as session:
+        connector = aiohttp.TCPConnector(ssl=tls.trusting())
+        async with aiohttp.ClientSession(connector=connector, headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)) as session:
             while True:
                 try:
                     async with session.get(self._url) as answer:

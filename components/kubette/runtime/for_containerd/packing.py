@@ -6,6 +6,7 @@ import json
 import tarfile
 from typing import Any
 
+from kubette.cri import services
 from kubette.runtime import image_catalogue
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
@@ -33,6 +34,9 @@ def _descriptor(kind: str, blob: bytes) -> dict[str, Any]:
 def blobs(image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any]], architecture: str) -> tuple[bytes, bytes, bytes]:
     """Manifest, configuration and layer."""
     layer = _layer(files)
+    labels = {"org.opencontainers.image.description": f"provided by {image.described}", "org.opencontainers.image.version": tag}
+    if not image_catalogue.is_the_clusters_own(image):
+        labels[services.STAND_IN] = image.described
     settings = {
         "Entrypoint": image.entrypoint,
         "Cmd": image.command,
@@ -40,7 +44,7 @@ def blobs(image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any
         "WorkingDir": image.working_dir,
         "User": image.user,
         "StopSignal": image.stop_signal,
-        "Labels": {"org.opencontainers.image.description": f"provided by {image.described}", "org.opencontainers.image.version": tag},
+        "Labels": labels,
     }
     document = {"architecture": architecture, "os": "linux", "config": settings, "rootfs": {"type": "layers", "diff_ids": [digest(layer)]}}
     configuration = json.dumps(document).encode()

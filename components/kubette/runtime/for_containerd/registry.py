@@ -1,6 +1,7 @@
 """The program `kubette-catalogue`: the catalogue as two mirrors for containerd's hosts.toml (OCI distribution, pulls only).
 
-`/own` has the cluster's own images and is asked before a registry; `/all` is asked when the registry has failed. `?ns=` names that registry.
+`/own` has the cluster's own images and is asked before a registry; `/all` is asked when the registry has failed.
+It has stand-ins only while the cluster is offline or the host has no route. `?ns=` names that registry.
 """
 
 import asyncio
@@ -11,7 +12,7 @@ from collections.abc import Sequence
 from aiohttp import web
 
 from kubette.component_base import flags, notify, option, run
-from kubette.oci import manifests, reference
+from kubette.oci import door_client, manifests, reference
 from kubette.runtime import image_catalogue
 from kubette.runtime.for_containerd import packing, parts
 
@@ -38,7 +39,8 @@ class Mirror:
         asked = request.match_info
         digest = asked["name"]
         if ":" not in digest:
-            digest = self._pack(reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), asked["mirror"] == "own")
+            only_own = asked["mirror"] == "own" or not await door_client.why_stand_in()
+            digest = self._pack(reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), only_own)
         if digest not in self._blobs:
             raise web.HTTPNotFound
         kind = packing.MANIFEST if asked["kind"] == "manifests" else "application/octet-stream"

@@ -253,7 +253,7 @@ class _Server:
             keep = version == "HTTP/1.1" and headers.get("connection", "").lower() != "close"
             lines = [
                 f"HTTP/1.1 {result.status} {_PHRASES.get(result.status, 'Status')}",
-                f"Server: {self._site.product}",
+                f"Server: {self._site.product} (kubette's stand-in)",
                 f"Date: {email.utils.formatdate(usegmt=True)}",
                 *([f"Content-Type: {result.kind}"] if result.status != 304 else []),
                 f"Content-Length: {len(result.body)}",

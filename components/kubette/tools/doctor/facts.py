@@ -66,6 +66,7 @@ class Container:
     state: str  # CONTAINER_RUNNING, CONTAINER_EXITED, …
     attempt: int
     log: tuple[str, ...] = ()
+    stand_in: str = ""  # what runs instead of the real image, if anything
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from dataclasses import asdict, dataclass
 from kubette.tools.doctor.facts import Facts
 
 ERROR, WARNING = "error", "warning"
+NOTE = "note"  # worth knowing, but no fault: the cluster counts as healthy
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,10 +43,14 @@ class Finding:
 
 
 def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
-    """Every case of every condition, in the table's order, which goes from causes to effects; errors before warnings."""
+    """Every case of every condition, in the table's order, which goes from causes to effects; errors, then warnings, then notes."""
     found = [
         Finding(condition.id, condition.severity, seen.where, seen.what, seen.why, seen.remedy)
         for condition in conditions
         for seen in condition.find(facts)
     ]
-    return sorted(dict.fromkeys(found), key=lambda finding: finding.severity != ERROR)
+    return sorted(dict.fromkeys(found), key=lambda finding: (ERROR, WARNING, NOTE).index(finding.severity))
+
+
+def faults(findings: Iterable[Finding]) -> list[Finding]:
+    return [finding for finding in findings if finding.severity != NOTE]

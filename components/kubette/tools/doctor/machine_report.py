@@ -189,7 +189,9 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         labels = each["labels"]
         pod, namespace = labels["io.kubernetes.pod.name"], labels["io.kubernetes.pod.namespace"]
         log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
-        found.append(Container(name, pod, namespace, each["state"], int(each["metadata"].get("attempt", 0)), tuple(map(_content, log))))
+        attempt = int(each["metadata"].get("attempt", 0))
+        stand_in = (each.get("annotations") or {}).get("kubette.dev/stand-in", "")
+        found.append(Container(name, pod, namespace, each["state"], attempt, tuple(map(_content, log)), stand_in))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(
         key=lambda c: -max(int(e["createdAt"]) for (_, n), e in newest.items() if n == c.name and e["labels"]["io.kubernetes.pod.name"] == c.pod)

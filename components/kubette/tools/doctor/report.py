@@ -3,11 +3,18 @@
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.tools.doctor.finding import ERROR, Condition, Finding
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 
 
 def text(cluster: str, findings: Sequence[Finding], checked: int) -> str:
-    """A paragraph a finding: what was seen, the reason, the remedy."""
+    """A paragraph for each fault: what was seen, the reason, the remedy. Then a line for each note."""
+    notes = [finding for finding in findings if finding.severity == NOTE]
+    lines = [f"note: {note.where}: {note.what}  [{note.id}]" for note in notes]
+    remedies = [f"    do:   {remedy}" for remedy in dict.fromkeys(note.remedy for note in notes)]
+    return "\n".join([_faults_text(cluster, faults(findings), checked), *lines, *remedies])
+
+
+def _faults_text(cluster: str, findings: Sequence[Finding], checked: int) -> str:
     if not findings:
         return f'Cluster "{cluster}": nothing is wrong ({checked} conditions looked for).'
     errors = sum(1 for finding in findings if finding.severity == ERROR)
@@ -29,7 +36,12 @@ def _count(number: int, noun: str) -> str:
 
 
 def document(cluster: str, findings: Sequence[Finding]) -> dict[str, Any]:
-    return {"cluster": cluster, "healthy": not findings, "findings": [finding.to_json() for finding in findings]}
+    return {
+        "cluster": cluster,
+        "healthy": not faults(findings),
+        "findings": [finding.to_json() for finding in faults(findings)],
+        "notes": [finding.to_json() for finding in findings if finding.severity == NOTE],
+    }
 
 
 def known(conditions: Sequence[Condition]) -> list[tuple[str, str, str]]:

@@ -155,6 +155,7 @@ WEB = pod("broken", labels={"app": "broken"})
 NO_API: Break = lambda facts: replace(facts, objects=None, api_error="dial tcp 127.0.0.1:6443: connect: connection refused")  # noqa: E731
 
 # Condition, what was done to the cluster, and words that its finding must have.
+STAND_IN = on(1, containers=(Container("nginx", "web", "default", "CONTAINER_RUNNING", 0, stand_in="the catalogue"),))
 STORIES: list[tuple[str, Break, str]] = [
     ("cluster-stopped", lambda facts: replace(facts, is_running=False, objects=None), "kubette up"),
     ("machine-off", on(1, state="off", reason="killed"), "kubette machine start node01"),
@@ -459,6 +460,7 @@ STORIES: list[tuple[str, Break, str]] = [
         both(around(policyRefusal="nf_tables is not available"), listed("networkpolicies", obj("deny", "default"))),
         "nf_tables is not available",
     ),
+    ("stand-in-image", STAND_IN, "pod default/web"),
 ]
 
 
@@ -485,6 +487,14 @@ def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:
     known = [condition.id for condition in conditions.TABLE]
     assert len(known) == len(set(known))
     assert {story[0] for story in STORIES} == set(known)
+
+
+def test_a_stand_in_is_a_note_and_no_fault() -> None:
+    findings = found(STAND_IN(healthy.facts()))
+    verdict, note, _ = report.text("kubette", findings, 1).splitlines()
+    assert "nothing is wrong" in verdict
+    assert note.startswith("note: pod default/web: container nginx runs a stand-in")
+    assert report.document("kubette", findings)["healthy"]
 
 
 def test_causes_stand_before_effects_and_errors_before_warnings() -> None:

@@ -21,6 +21,7 @@ _PROC_MOUNT_SINCE_MINOR = 33
 
 def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> None:
     """Of the spec of a pod or a template; `old` is what it was before an update."""
+    gated_fields.drop_alpha(_ALPHA, spec, old)
     for gate, places in _FIELDS.items():
         if features[gate]:
             continue
@@ -114,6 +115,16 @@ _FIELDS: dict[str, Callable[[Object], Places]] = {
     "PodCertificateRequest": _projected("podCertificate"),
     "PodLevelResources": _in_spec("resources"),
 }
+
+# These restrict access to volumes. If they were stored, a pod would seem to have a protection that it lacks.
+_ALPHA = (
+    *(f"{name}.volumeMounts.bindMountOptions" for name in _CONTAINERS),
+    "volumes.emptyDir.mode",
+    *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),
+    *(f"volumes.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
+    *(f"volumes.projected.sources.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
+    "volumes.projected.sources.serviceAccountToken.user",
+)
 
 _INTRODUCED: gated_fields.Introduced = {
     31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in _CONTAINERS),

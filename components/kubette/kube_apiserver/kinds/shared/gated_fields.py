@@ -25,6 +25,12 @@ def drop_newer(introduced: Introduced, obj: Object, old: Object | None, minor: i
                 _drop_unless_in_use((path,), obj, old)
 
 
+def drop_alpha(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+    """Drop fields whose feature is off by default upstream, and cannot be switched on here."""
+    for path in paths:
+        _drop_unless_in_use((path,), obj, old)
+
+
 def _drop_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
     if not _places(old, paths):
         for holder, name in _places(obj, paths):

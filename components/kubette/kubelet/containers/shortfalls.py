@@ -1,0 +1,39 @@
+"""Where a container gets less than its pod asks for, and runs all the same. Each becomes one Warning event."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from kubette.kubelet.containers import container_config
+from kubette.kubelet.cri.runtime_state import Abilities
+from kubette.kubelet.pods import pod_spec
+
+
+@dataclass(frozen=True, slots=True)
+class Shortfall:
+    reason: str
+    message: str
+
+
+def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
+    if stand_in:
+        message = f'Image "{image}" is not the real image but a stand-in from {stand_in}. It may behave differently.'
+        yield Shortfall("StandInImage", message)
+
+
+def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilities) -> Iterator[Shortfall]:
+    of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
+    own = (container.get("resources") or {}).get("limits") or {}
+    if names := [name for name in abilities.unenforced_limits if name in own or name in of_pod]:
+        message = (
+            f"Limits for {' and '.join(names)} are not enforced, because the host has not delegated the cgroup "
+            "controllers. `kubette doctor --host` says how to enable them."
+        )
+        yield Shortfall("LimitNotEnforced", message)
+    idle = container_config.without_effect(pod, container)
+    if "seLinuxOptions" in idle:
+        # A real node without SELinux runs such a container too.
+        yield Shortfall("SELinuxNotEnforced", "seLinuxOptions have no effect: this node does not label containers.")
+    if "seccompProfile" in idle and abilities.lacks_seccomp:
+        message = "The seccomp profile RuntimeDefault has no effect: this kernel or architecture is not supported."
+        yield Shortfall("SeccompNotEnforced", message)

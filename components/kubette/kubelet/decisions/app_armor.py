@@ -1,0 +1,30 @@
+"""Pure: which AppArmor profile a container asks for, by its fields or by the deprecated annotation."""
+
+from typing import Any
+
+from kubette.kubelet.pods import pod_spec
+
+_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
+_TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
+
+
+def profile_of(pod: pod_spec.Pod, container: dict[str, Any]) -> dict[str, Any] | None:
+    """The container's field comes first, then its annotation, and then the pod's field."""
+    own: dict[str, Any] | None = (container.get("securityContext") or {}).get("appArmorProfile")
+    if own:
+        return own
+    annotated = pod_spec.annotations(pod).get(_ANNOTATION + container["name"], "")
+    if annotated in _TYPES:
+        return {"type": _TYPES[annotated]}
+    if annotated.startswith("localhost/"):
+        return {"type": "Localhost", "localhostProfile": annotated.removeprefix("localhost/")}
+    return _profile_of_pod(pod)
+
+
+def is_required(pod: pod_spec.Pod) -> bool:
+    profiles = [profile_of(pod, container) for container in pod_spec.all_containers(pod)]
+    return any(profile and profile.get("type") != "Unconfined" for profile in [_profile_of_pod(pod), *profiles])
+
+
+def _profile_of_pod(pod: pod_spec.Pod) -> dict[str, Any] | None:
+    return (pod["spec"].get("securityContext") or {}).get("appArmorProfile")

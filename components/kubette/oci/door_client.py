@@ -1,0 +1,48 @@
+"""A machine's side of the socket at which the host pulls images (`door.py`)."""
+
+import asyncio
+import contextlib
+import json
+from typing import Any
+
+from kubette.oci import door, errors, hosts, network
+from kubette.oci.reference import Reference
+
+_ANSWER_BYTES_MAX = 4 << 20
+_QUESTION_TIMEOUT_S = 60.0
+_KINDS = (errors.NotFound, errors.Denied, errors.Unreachable, errors.Offline, errors.NoRoute, errors.Silent)
+
+
+async def ask(request: dict[str, Any], socket: str = door.SOCKET) -> Any:
+    """Return the host's answer. Raises ImageError, and Offline outside of a kubette machine."""
+    try:
+        reader, writer = await asyncio.open_unix_connection(socket, limit=_ANSWER_BYTES_MAX)
+    except OSError as error:
+        raise errors.Offline(f"dial unix {socket}: {errors.cause(error)}") from error
+    with contextlib.closing(writer):
+        writer.write(json.dumps(request).encode() + b"\n")
+        line = await reader.readline()
+    if not line:
+        raise errors.ImageError("the host's process for images ended without an answer")
+    answer = json.loads(line)
+    if "error" in answer:
+        kind = next((kind for kind in _KINDS if kind.__name__ == answer["kind"]), errors.ImageError)
+        raise kind(answer["error"])
+    return answer
+
+
+async def why_stand_in(image: Reference | None = None) -> str:
+    """Return why a stand-in is all that can be had, or an empty string if a pull must decide.
+
+    With `image`, the host also considers its store and the mirrors of that image's registry.
+    """
+    try:
+        known = hosts.configured(image.registry, hosts.FOLDERS) if image else []
+        urls = [host.url for host in known if not host.url.endswith(door.CATALOGUE_PATHS)]
+        async with asyncio.timeout(_QUESTION_TIMEOUT_S):
+            answer = await ask({"method": "why_stand_in", "image": str(image or ""), "urls": urls})
+    except errors.Offline:
+        return network.OFFLINE
+    except (errors.ImageError, OSError):
+        return ""
+    return str(answer["reason"])

@@ -1,0 +1,20 @@
+"""Pure: containers that run a stand-in instead of the image that their pod names."""
+
+from collections.abc import Iterator
+
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import NOTE, Condition, Seen
+
+_REMEDY = "load the real image with kubette load FILE, or bring the cluster online with kubette up --offline=false; then delete the pod"
+
+
+def running(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered:
+        for container in machine.containers:
+            if container.stand_in and container.state == "CONTAINER_RUNNING":
+                what = f"container {container.name} runs a stand-in from {container.stand_in}"
+                why = "when it started, the cluster was offline or the host had no route to the internet"
+                yield Seen(f"pod {container.namespace}/{container.pod}", what, why, _REMEDY)
+
+
+CONDITIONS = (Condition("stand-in-image", NOTE, "A pod runs a stand-in instead of its real image", running),)
