@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow  # it reads the schema of a release and the source
 SOURCE = Path(kubette.__file__).parent
 PAGE = SOURCE / "api" / "FIELDS.md"
 WITHOUT_EFFECT, NOT_SERVED, READ = "Without effect", "Kinds that are not served", "Where fields are read"
+REFUSED = "Refused"
 OF_EVERY_KIND = {"apiVersion", "kind", "metadata"}
 
 Object = dict[str, Any]
@@ -98,11 +99,16 @@ def claims(section: str) -> tuple[tuple[str, str, str], ...]:
 
 
 def test_every_field_stands_on_the_page_once() -> None:
-    claimed = Counter((kind, field) for section in (WITHOUT_EFFECT, READ) for kind, field, _ in claims(section))
+    claimed = Counter((kind, field) for section in (REFUSED, WITHOUT_EFFECT, READ) for kind, field, _ in claims(section))
     unclaimed = sorted(fields() - claimed.keys())
     assert unclaimed == [], f"say in {PAGE.name} which module reads them, or why they have no effect"
     assert sorted(claimed.keys() - fields()) == [], "the schema has no such fields"
     assert [claim for claim, count in claimed.items() if count > 1] == [], "either a field is read, or it has no effect"
+
+
+def test_refusals_stand_only_where_a_test_tries_them() -> None:
+    """tests/e2e/test_refused_fields.py goes through the section "Refused"."""
+    assert [row for row in rows(WITHOUT_EFFECT) if re.search(r"refuse|reject|waits|not scheduled", row[2].replace("(#refused)", ""))] == []
 
 
 def test_the_places_know_the_fields() -> None:
