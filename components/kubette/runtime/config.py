@@ -9,7 +9,7 @@ from kubette.component_base import init_client, interpreter
 from kubette.stdx import clock
 
 RUNTIME_NAME = "containerd"
-RUNTIME_VERSION = "2.1.4"  # the containerd release whose behaviour is followed
+RUNTIME_VERSION = "2.1.4+kubette"  # the containerd release whose behaviour is followed, marked as ours
 API_VERSION = "v1"
 
 

@@ -23,7 +23,7 @@ from google.protobuf import json_format
 from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.oci import door, layers
-from kubette.runtime import accounts, cgroups, device_access, images, launch_spec, records, sandboxes, units, volume_sources
+from kubette.runtime import accounts, cgroups, device_access, images, launch_spec, records, sandboxes, seccomp, units, volume_sources
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.one_id import interception
@@ -112,6 +112,8 @@ class Containers:
         status.uid, status.gid, status.groups = int(process["user"]), process["gid"], process["groups"]
         if image.stored is not None and status.uid == 0 and not id_maps.is_mapped(1) and os.uname().machine in interception.CALLS:
             process["agent"] = str(self._settings.agent_socket(container.id))
+        if launch_spec.has_default_seccomp(config) and seccomp.is_supported():
+            process["seccomp"] = seccomp.default_for(process).hex()
         self.store.add(container)
         self._tell_images_in_use()
         files.write_atomic(self.store.path(container.id) / "spec", json.dumps(spec))

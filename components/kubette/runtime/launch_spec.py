@@ -140,18 +140,25 @@ def check_user_namespace(options: api_pb2.NamespaceOption) -> None:
 def check_supported(config: api_pb2.ContainerConfig) -> None:
     """Refuse what would otherwise be silently missing."""
     context = config.linux.security_context
-    if context.seccomp.profile_type == api_pb2.SecurityProfile.Localhost:
+    if context.seccomp.profile_type == api_pb2.SecurityProfile.Localhost and not context.privileged:
         raise CriError(
             "UNKNOWN",
-            f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": this runtime has no seccomp',
+            f'failed to generate seccomp spec opts: cannot load seccomp profile "{context.seccomp.localhost_ref}": this runtime has only RuntimeDefault',
         )
-    if context.apparmor.profile_type == api_pb2.SecurityProfile.Localhost:
+    if context.HasField("apparmor") and context.apparmor.profile_type != api_pb2.SecurityProfile.Unconfined:
         raise CriError("UNKNOWN", "failed to generate apparmor spec opts: apparmor is not supported")
     if context.HasField("run_as_group") and not (context.HasField("run_as_user") or context.run_as_username):
         raise CriError("INVALID_ARGUMENT", "run as user is required when run as group is specified")
     check_user_namespace(context.namespace_options)
     if config.CDI_devices:
         raise CriError("UNKNOWN", "CDI devices are not supported by this runtime")
+
+
+def has_default_seccomp(config: api_pb2.ContainerConfig) -> bool:
+    """As in containerd, a privileged container is never filtered."""
+    context = config.linux.security_context
+    is_asked = context.HasField("seccomp") and context.seccomp.profile_type == api_pb2.SecurityProfile.RuntimeDefault
+    return is_asked and not context.privileged
 
 
 def _mount(mount: api_pb2.Mount) -> dict[str, Any]:

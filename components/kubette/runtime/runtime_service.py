@@ -10,7 +10,7 @@ from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import containers, events, executions, pod_network, records, sandboxes, sessions, stats, streaming
+from kubette.runtime import containers, events, executions, pod_network, records, sandboxes, seccomp, sessions, stats, streaming
 from kubette.runtime.errors import CriError
 from kubette.stdx import clock, tasks
 
@@ -71,7 +71,8 @@ class RuntimeService:
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:
-            response.info["config"] = json.dumps({"podCIDR": self._network.pod_cidr(), "enforcedLimits": self._enforced, "seccomp": "unsupported"})
+            profiles = "RuntimeDefault" if seccomp.is_supported() else "unsupported"
+            response.info["config"] = json.dumps({"podCIDR": self._network.pod_cidr(), "enforcedLimits": self._enforced, "seccomp": profiles})
         return response
 
     async def UpdateRuntimeConfig(self, request: api_pb2.UpdateRuntimeConfigRequest) -> api_pb2.UpdateRuntimeConfigResponse:
