@@ -1,8 +1,67 @@
-"""kubette: a small Kubernetes that behaves like a big one."""
+"""kubette: a small Kubernetes that behaves like a big one.
+
+    import kubette
+
+    with kubette.Cluster.create(workers=1) as cluster:
+        print(cluster.kubectl("get", "nodes"))
+
+Every process of a cluster imports this package, so the public names are imported only when they are used.
+"""
 
 import sys
 
 __version__ = "0.1.0"
+
+_EXPORTS = {
+    "Cluster": "kubette.library.cluster",
+    "ClusterConfig": "kubette.cluster.config",
+    "Machine": "kubette.library.machine",
+    "Chaos": "kubette.tools.chaos.api",
+    "Fault": "kubette.tools.chaos.api",
+    "Clock": "kubette.cluster.clock.api",
+    "ClusterError": "kubette.cluster.errors",
+    "ConfigError": "kubette.cluster.errors",
+    "PhaseError": "kubette.cluster.errors",
+    "ProgramError": "kubette.cluster.errors",
+    "ChaosError": "kubette.tools.chaos.names",
+    "ApiError": "kubette.apimachinery.status",
+}
+__all__ = [
+    "ApiError",
+    "Chaos",
+    "ChaosError",
+    "Clock",
+    "Cluster",
+    "ClusterConfig",
+    "ClusterError",
+    "ConfigError",
+    "Fault",
+    "Machine",
+    "PhaseError",
+    "ProgramError",
+]
+
+TYPE_CHECKING = False  # Type checkers treat this name as true, and importing `typing` would slow every start.
+if TYPE_CHECKING:
+    from kubette.apimachinery.status import ApiError
+    from kubette.cluster.clock.api import Clock
+    from kubette.cluster.config import ClusterConfig
+    from kubette.cluster.errors import ClusterError, ConfigError, PhaseError, ProgramError
+    from kubette.library.cluster import Cluster
+    from kubette.library.machine import Machine
+    from kubette.tools.chaos.api import Chaos, Fault
+    from kubette.tools.chaos.names import ChaosError
+else:
+
+    def __getattr__(name: str) -> object:
+        if name not in _EXPORTS:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        import importlib
+
+        return getattr(importlib.import_module(_EXPORTS[name]), name)
+
+    def __dir__() -> list[str]:
+        return sorted([*globals(), *_EXPORTS])
 
 
 class _MovedModules:

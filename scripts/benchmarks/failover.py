@@ -18,11 +18,11 @@ from typing import Any, NamedTuple
 
 from benchmarks import hurt_cluster, table
 from benchmarks.hurt_cluster import until
+from kubette import Chaos, ChaosError
 from kubette.client import resources, rest
 from kubette.cluster.errors import CommandError
 from kubette.etcd_client import EtcdError
 from kubette.stdx.tasks import Scope
-from kubette.tools.chaos.api import Chaos, ChaosError
 from kubette.tools.check import processes, site
 from kubette.tools.check.api_server import ApiServer
 from kubette.tools.check.etcd_server import EtcdServer
@@ -238,7 +238,7 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
                     failure = str(error)
                 results.write_text(json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure}))
 
-        Chaos(place).leader()  # starts the keeper of faults, from the host
+        Chaos(place).leader()  # starts the chaos daemon, from the host
         try:
             with recording.on(), site.at_switch(place, work) as errand, contextlib.suppress(KeyboardInterrupt):
                 errand.wait()

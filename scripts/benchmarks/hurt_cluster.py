@@ -4,15 +4,13 @@ import asyncio
 import contextlib
 import os
 import shutil
-import socket
-import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from kubette import Cluster
 from kubette.client import rest
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
@@ -24,30 +22,13 @@ SETTLE_S = 120.0
 LOOK_S, GIVE_UP_S = 0.05, 120.0
 
 
-def command(*words: str) -> list[str]:
-    return [str(Path(sys.executable).with_name("kubette")), *words, f"--name={NAME}"]
-
-
-def kubette(*words: str) -> None:
-    done = subprocess.run(command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode:
-        sys.exit(f"kubette {' '.join(words)} failed:\n{done.stdout}")
-
-
 @contextlib.contextmanager
 def running() -> Iterator[layout.Layout]:
-    home = Path(tempfile.mkdtemp(prefix="kubette-bench-"))
-    os.environ |= {"KUBETTE_HOME": str(home), "KUBECONFIG": str(home / "kubeconfig")}
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    print(f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {os.getloadavg()[0]:.1f} before the start; {home}", flush=True)
-    try:
-        kubette("up", f"--api-port={port}", "--control-planes=3", "--workers=1")
-        yield layout.of(NAME)
-    finally:
-        subprocess.run(command("down", "--purge"), capture_output=True, check=False)
-        shutil.rmtree(home, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
+        load = os.getloadavg()[0]
+        print(f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}", flush=True)
+        with Cluster.create(name=NAME, control_planes=3, workers=1, api_port=0, home=home) as cluster:
+            yield cluster.place
 
 
 class Recording:

@@ -22,8 +22,8 @@ import grpc
 import psutil
 
 from harness import judges, oci_images, registries
-from harness.cluster import Cluster
 from harness.eventually import eventually
+from kubette import Cluster
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
 
@@ -70,7 +70,7 @@ class Runtime:
 
     def __init__(self, cluster: Cluster) -> None:
         status = cluster.status()
-        self._store, self._supervisor = cluster.home / ".images", psutil.Process(status["pid"])
+        self._store, self._supervisor = cluster.place.image_store, psutil.Process(status["pid"])
         channel = grpc.insecure_channel(f"unix:///proc/{status['machines'][0]['pid']}/root/run/containerd/containerd.sock")
         self._images, self._runtime = services.Stub(channel, services.IMAGE_SERVICE), services.Stub(channel, services.RUNTIME_SERVICE)
         self._runtime.Version(cri.VersionRequest(), wait_for_ready=True, timeout=60)
@@ -179,10 +179,8 @@ def measure(quick: bool) -> bool:
         registries.push(oci_images.Layout(folder / "six", level=GZIP_LEVEL).add("a", layers(image_mb * 10**6), Cmd=["/usr/bin/true"]), six)
         piece = os.urandom(10**6)
         registries.push(oci_images.Layout(folder / "big").add("a", [oci_images.layer(oci_images.file("big", piece * layer_mb))]), big)
-        cluster = Cluster("bench", folder)
-        stack.callback(cluster.remove)
-        cluster.up("--machines-only", "--workers=0")
-        cluster.on("controlplane", "systemctl", "stop", "kubelet")
+        cluster = stack.enter_context(Cluster.create(machines_only=True, workers=0, home=folder / "home"))
+        cluster.machines["controlplane"].run("systemctl", "stop", "kubelet")
         runtime = Runtime(cluster)
         ours, tools, containerd = medians(
             rounds, lambda: runtime.pull_s(six), lambda: tools_pull_s(folder / "tools", six), lambda: containerd_pull_s(folder / "ctr", six)

@@ -5,7 +5,6 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import psutil
@@ -14,7 +13,7 @@ import uvloop
 from benchmarks import control_planes
 from benchmarks.apiserver import TIMEOUT_S, Row
 from harness import apiserver, judges
-from harness.cluster import Cluster
+from kubette import Cluster, ClusterConfig
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
 
@@ -73,16 +72,14 @@ async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> l
 
 
 def _measured(is_real: bool, quick: bool) -> list[tuple[Row, float]]:
-    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as folder:
-        cluster = Cluster("bench", Path(folder))
-        try:
-            cluster.up("--workers=1", f"--kubernetes-version={apiserver.REAL_RELEASE}", f"--runtime={'containerd' if is_real else 'embedded'}")
-            if is_real:
-                shutil.copy(str(judges.find("kubelet")), cluster.home / cluster.name / "machines" / NODE / "opt")
-                cluster.typed(NODE, "systemctl stop kubelet && mount --bind /opt/kubelet /usr/bin/kubelet && systemctl start kubelet")
-            return uvloop.run(_figures(cluster, *((1, 3, 1.0) if quick else (5, 30, 20.0))))
-        finally:
-            cluster.remove()
+    runtime = "containerd" if is_real else "embedded"
+    config = ClusterConfig(workers=1, kubernetes_version=apiserver.REAL_RELEASE, runtime=runtime)
+    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home, Cluster.create(config, home=home) as cluster:
+        if is_real:
+            node = cluster.machines[NODE]
+            shutil.copy(str(judges.find("kubelet")), node.root / "opt")
+            node.run("systemctl stop kubelet && mount --bind /opt/kubelet /usr/bin/kubelet && systemctl start kubelet")
+        return uvloop.run(_figures(cluster, *((1, 3, 1.0) if quick else (5, 30, 20.0))))
 
 
 def measure(quick: bool) -> bool:

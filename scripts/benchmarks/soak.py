@@ -10,7 +10,6 @@ import itertools
 import os
 import random
 import statistics
-import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -20,10 +19,11 @@ from typing import NamedTuple
 import psutil
 
 from benchmarks import hurt_cluster, table
+from kubette import Chaos, ChaosError, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster import fault_journal
 from kubette.machines import client, layout
-from kubette.tools.chaos.api import Chaos, ChaosError
+from kubette.tools.chaos import player
 from kubette.tools.check import site
 
 ROUNDS, COUNTS = 24, 3  # counts that stand for one moment
@@ -135,17 +135,21 @@ def measure(duration_s: float, seed: int) -> bool:
 
 def storm(place: layout.Layout, seed: int, duration_s: float) -> str:
     """Why it failed, if it did."""
-    words = ("chaos", "storm", f"--seed={seed}", f"--for={duration_s:.0f}s")
+    chaos = Chaos(place)
+    failure = ""
     try:
-        done = subprocess.run(hurt_cluster.command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        player.check_whole(chaos)
+        player.play(chaos, player.storm(place.load(), seed, round(duration_s), (), True), lambda _: None)
+    except ClusterError as error:
+        failure = f"storm with seed {seed}: {error}"
     except KeyboardInterrupt:
-        Chaos(place).heal()  # the checker's last look needs the whole cluster
+        chaos.heal()  # the checker's last look needs the whole cluster
         raise
     try:
-        Chaos(place).heal()
+        chaos.heal()
     except ChaosError as error:
-        return f"after kubette {' '.join(words)}: {error}"
-    return f"kubette {' '.join(words)}: {done.stdout.strip().rpartition(chr(10))[2]}" if done.returncode else ""
+        return f"after the storm with seed {seed}: {error}"
+    return failure
 
 
 def show(counts: Sequence[tuple[float, Count]]) -> bool:

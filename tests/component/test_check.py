@@ -63,7 +63,7 @@ async def test_a_cache_that_has_missed_changes_is_found(tmp_path: Path) -> None:
 # Runs in a network namespace of its own: kube-proxy's back-end follows one world, and its rules are held against that and against others.
 _RULES = """
 import asyncio, json, subprocess, sys
-from kubette.cli.check import node_rules, service_rules
+from kubette.tools.check import node_rules, service_rules
 from kubette.component_base import http_server
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import run_loop

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from harness import judges, placeholder_init
-from kubette.cli import down
+from kubette.cluster import lifecycle
 from kubette.machines import cgroups, client, layout, namespaces, network, processes, spec
 from kubette.stdx import descriptors
 
@@ -44,8 +44,8 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[layout.Layout]:
         for machine in cluster.machines:
             control.call("StartMachine", name=machine.name)
     yield place
-    down.stop(place, timeout_s=1.0)
-    down.purge(place)
+    lifecycle.stop(place, timeout_s=1.0)
+    lifecycle.purge(place)
     assert not root.exists()
 
 
@@ -191,9 +191,9 @@ def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_pat
         assert select.select([fd], [], [], 10)[0]
         os.close(fd)
     assert not place.is_running()
-    assert down.stop(place) is False
+    assert lifecycle.stop(place) is False
     assert not place.control_socket.exists()
     base = cgroups.hierarchy()
     # Others make and remove groups meanwhile: `walk` passes over what is gone.
     assert base is None or not [group for group, _, _ in os.walk(base) if group.endswith(f"/kubette-lost-{status['pid']}")]
-    down.purge(place)
+    lifecycle.purge(place)

@@ -168,13 +168,13 @@ def test_a_clock_is_wrong_on_one_machine_until_the_time_is_up(cluster: Cluster, 
     assert minutes_ahead() == 0
 
 
-def test_what_a_killed_keeper_left_is_healed_by_the_next(cluster: Cluster, chaos: Chaos) -> None:
+def test_what_a_killed_daemon_left_is_healed_by_the_next(cluster: Cluster, chaos: Chaos) -> None:
     chaos.pause("kube-proxy", machine="w2")
     chaos.link("w1", "w2", delay="1ms")
-    lock = str(fault_journal.keeper_lock(chaos.place))
-    (keeper,) = [each for each in psutil.process_iter(["open_files"]) if lock in [file.path for file in each.info["open_files"] or ()]]
-    os.kill(keeper.pid, signal.SIGKILL)
-    fault_journal.wait_for_keeper(chaos.place)
-    assert cluster("chaos", "heal").count("healed: its keeper was killed") == 2
+    lock = str(fault_journal.daemon_lock(chaos.place))
+    (daemon,) = [each for each in psutil.process_iter(["open_files"]) if lock in [file.path for file in each.info["open_files"] or ()]]
+    os.kill(daemon.pid, signal.SIGKILL)
+    fault_journal.wait_for_daemon(chaos.place)
+    assert cluster("chaos", "heal").count("healed: its daemon was killed") == 2
     assert state(cluster, "node02", "kube-proxy") != "T"
     assert curl(cluster, "node01", f"https://{NODE02}:10250") == 0

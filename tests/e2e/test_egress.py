@@ -99,7 +99,7 @@ def carrier_of(cluster: Cluster) -> str:
 )
 def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_for(world: World, carrier: str, user: str) -> None:
     before = network_of_host()
-    with started(world, user, "--machines-only", f"--way-out={carrier}", f"--host-ports={SHARED_PORT}") as cluster:
+    with started(world, user, "--machines-only", f"--egress={carrier}", f"--host-ports={SHARED_PORT}") as cluster:
         status = eventually(cluster.status, lambda status: status["gateway"].get("wayOut"))
         assert status["gateway"]["wayOut"] == {"carrier": carrier}
         machine = status["machines"][0]["pid"]

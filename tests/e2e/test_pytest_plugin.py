@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from harness import judges, oci_images
 from harness.documentation import ROOT, blocks
 from harness.eventually import eventually
 
@@ -42,6 +43,18 @@ def test_fails(kubette_cluster, kubectl, chaos):
 def test_the_next_finds_it_healed(kubette_cluster, chaos):
     assert kubette_cluster(scope="session").get("pod", "talker")
     assert chaos.in_force() == []
+"""
+TOOLS = """
+import pathlib, subprocess
+
+def test_tools(kubette_cluster, helm):
+    cluster = kubette_cluster()
+    subprocess.run(["kubectl", "get", "nodes"], env=cluster.env, check=True)
+    helm("install", "web", "chart")
+    assert cluster.get("configmap", "web")
+    assert cluster.load("image", tag="app:1") == ["docker.io/library/app:1"]
+    cluster.kubette("load", "image", "--tag=app:2")
+    assert "app:2" in cluster.machines["controlplane"].run("crictl images --output=json").stdout
 """
 
 
@@ -109,6 +122,19 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
         "kube-apiserver: ",
     ):
         assert told in printed, printed
+
+
+@pytest.mark.needs("helm")
+def test_helm_and_subprocesses_reach_the_cluster_and_loaded_images_are_removed(tmp_path: Path, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", f"{Path(judges.find('helm')).parent}:{os.environ['PATH']}")
+    (tmp_path / "chart/templates").mkdir(parents=True)
+    (tmp_path / "chart/Chart.yaml").write_text("{apiVersion: v2, name: web, version: 1.0.0}")
+    (tmp_path / "chart/templates/web.yaml").write_text("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}")
+    oci_images.Layout(tmp_path / "image").add("a", [oci_images.layer(oci_images.file("version", "1"))])
+    (tmp_path / "test_tools.py").write_text(TOOLS)
+    printed = run_pytest(tmp_path, home, "test_tools.py")
+    assert "1 passed" in printed, printed
+    assert list(home.glob(".images/layers/*")) == []
 
 
 def test_nothing_is_left_of_a_pytest_that_is_killed(tmp_path: Path, home: Path) -> None:

@@ -25,7 +25,7 @@ from kubette.stdx import descriptors
 
 REQUEST_BYTES_MAX = 1 << 20
 KUBETTE = "kubette.cli.__main__"
-_PACKAGES = ("kubette.cli", "kubette.cluster", "kubette.tools", "kubette.etcdctl", "kubette.machines")
+_PACKAGES = ("kubette.cli", "kubette.library", "kubette.cluster", "kubette.tools", "kubette.etcdctl", "kubette.machines")
 _MODULES = (
     KUBETTE,
     "kubette.etcdctl.__main__",

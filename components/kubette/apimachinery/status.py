@@ -18,7 +18,7 @@ _DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotAcceptable", "NotFound
 
 
 class ApiError(Exception):
-    """An answer of the API that is not a success."""
+    """An error response of the API. `code` is the HTTP status, and `reason` a word such as `NotFound`."""
 
     def __init__(self, code: int, reason: str, message: str, details: dict[str, Any] | None = None, *, definite: bool = True) -> None:
         super().__init__(message)

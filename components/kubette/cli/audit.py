@@ -4,35 +4,34 @@ Facts are gathered first (`gather`), all judgement is pure (`benchmark`). Exit c
 """
 
 import json
-from typing import Any
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagError, FlagSet
+from kubette.library.cluster import Cluster
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 
+class Options(common_flags.ClusterOptions):
+    output: str = common_flags.output()
+
+
 def flags() -> FlagSet:
     description = "Hold a running cluster against the CIS Kubernetes Benchmark: audit cis [NUMBER...]"
-    flag_set = common_flags.flag_set("audit", description, positional=True)
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    return flag_set
+    return common_flags.flag_set("audit", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
-    from kubette.machines import layout, spec
+def run(options: Options) -> int:
     from kubette.tools.audit import benchmark, check, gather, report
 
     name, *numbers = common_flags.arguments(options, "kubette audit cis [NUMBER...]", 1, len(benchmark.CHECKS) + 1)
     if name != "cis":
         raise FlagError(f'unknown benchmark "{name}", allowed benchmarks are: cis')
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    common_flags.check_output(options.output)
     if unknown := [number for number in numbers if not any(one.is_under(number) for one in benchmark.CHECKS)]:
         raise FlagError(f'no check or section has the number "{unknown[0]}"')
-    spec.check_name(options.name)
-    place = layout.of(options.name)
+    place = Cluster.open(options.name).place
     cluster = place.load()
     if not place.is_running():
         raise CommandError(f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged')

@@ -1,48 +1,36 @@
-"""`kubette chaos`: faults as commands.
-
-`request` is their grammar and `api` their door for Python; both lead to the `keeper`, which injects each fault from outside the components, proves the
-hit, writes the `journal` and heals. The kinds are in `*_faults`; `plan` and `storm` say which come when.
-"""
+"""`kubette chaos`: inject, list and heal faults. Their grammar is in `tools/chaos/request.py`."""
 
 import datetime
 import json
 import signal
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
 
-from kubette.cli import common_flags
+from kubette.cluster import fault_journal
+from kubette.cluster.fault_journal import Record
 from kubette.component_base.flags import FlagError, FlagSet, format_duration
-
-if TYPE_CHECKING:
-    from kubette.tools.chaos.api import Chaos
+from kubette.library.cluster import Cluster
+from kubette.stdx.tables import table
+from kubette.tools.chaos import request
+from kubette.tools.chaos.api import Chaos
+from kubette.tools.chaos.request import Options
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 
 def flags() -> FlagSet:
-    from kubette.tools.chaos import request  # not above: status and down read the journal, and need no grammar
-
     return request.flags()
 
 
-def parse(words: Sequence[str]) -> Any:
-    from kubette.tools.chaos import request
-
+def parse(words: Sequence[str]) -> Options:
     return request.parse_options(words)
 
 
-def run(options: Any) -> int:
-    from kubette.cluster import fault_journal
-    from kubette.machines import layout, spec
-    from kubette.tools.chaos import api, request
-
-    spec.check_name(options.name)
+def run(options: Options) -> int:
     if options.verb in request.FAULTS:
         request.parse(options.words)  # a mistake in the line needs no cluster to be told
-    chaos = api.Chaos(layout.of(options.name))
-    chaos.place.load()
+    chaos = Cluster.open(options.name).chaos
     if options.verb == "list":
-        common_flags.arguments(options, request.usage("list"), 0, 0)
+        options.arguments(request.usage("list"), 0, 0)
         _list(fault_journal.read(chaos.place) if options.all else chaos.in_force(), options)
     elif options.verb == "heal":
         if odd := [word for word in options.args if not (word.isascii() and word.isdecimal() and len(word) < 10)]:
@@ -58,15 +46,15 @@ def run(options: Any) -> int:
     return 0
 
 
-def _play(chaos: "Chaos", options: Any) -> None:
-    from kubette.tools.chaos import plan, player, request
+def _play(chaos: Chaos, options: Options) -> None:
+    from kubette.tools.chaos import plan, player
 
     if options.verb == "run":
-        (path,) = common_flags.arguments(options, request.usage("run"), 1, 1)
+        (path,) = options.arguments(request.usage("run"), 1, 1)
         made = player.read(path, chaos.place.load(), options.seed)
     else:
-        common_flags.arguments(options, request.usage("storm"), 0, 0)
-        made = player.storm(chaos.place.load(), options.seed, getattr(options, "for"), options.faults, not options.lose_quorum)
+        options.arguments(request.usage("storm"), 0, 0)
+        made = player.storm(chaos.place.load(), options.seed, options.for_s, options.faults, not options.lose_quorum)
     if options.dry_run:
         print(json.dumps(plan.document(made), indent=2) if options.output else plan.text(made))
         return
@@ -80,14 +68,12 @@ def _play(chaos: "Chaos", options: Any) -> None:
         print(f"All {len(made.steps)} faults hit and are healed.")
 
 
-def _tell(records: Iterable[dict[str, Any]], options: Any) -> None:
+def _tell(records: Iterable[Record], options: Options) -> None:
     for record in records:
         print(json.dumps(record) if options.output else f"fault {record['id']} {record['event']}: {record['proof']}", flush=True)
 
 
-def _list(records: Sequence[dict[str, Any]], options: Any) -> None:
-    from kubette.stdx.tables import table
-
+def _list(records: Sequence[Record], options: Options) -> None:
     if options.output:
         print(json.dumps(records, indent=2))
     elif not records:

@@ -9,10 +9,11 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
+from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet, format_duration
 
 if TYPE_CHECKING:
@@ -24,25 +25,29 @@ USAGE = "kubette check [FILE]"
 _OF_A_RECORDING = ("for", "settle", "save")
 
 
+class Options(common_flags.ClusterOptions):
+    settle: float = option.duration(30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules.")
+    save: str = option.string("", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway.")
+    output: str = common_flags.output()
+
+    @property
+    def duration_s(self) -> float:
+        """The value of `--for`, whose name is a keyword of Python."""
+        return float(getattr(self, "for"))
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set(
-        "check",
-        f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all could be checked.",
-        True,
-    )
+    description = f"Judge a running cluster, or the history that was saved of one: {USAGE}. Exit code 1: a violation; 2: not all could be checked."
+    flag_set = common_flags.flag_set("check", description, positional=True, options=Options)
     flag_set.duration("for", 3.0, "How long clients read, write and watch; Ctrl-C ends that earlier.")
-    flag_set.duration("settle", 30.0, "How long servers get to answer at the end, and controllers to remove orphans and mend rules.")
-    flag_set.string("save", "", "Keep the history in this file. One with a violation is kept in the cluster's folder anyway.")
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
     return flag_set
 
 
-def run(options: Any) -> int:
+def run(options: Options) -> int:
     from kubette.tools.check import report, verdict
 
     words = common_flags.arguments(options, USAGE, 0, 1)
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    common_flags.check_output(options.output)
     if words and (given := [name for name in (*_OF_A_RECORDING, "name") if name in options.changed]):
         raise FlagError(f"--{given[0]} is for a running cluster, not for a recorded history")
     with contextlib.ExitStack() as stack:
@@ -57,11 +62,11 @@ def run(options: Any) -> int:
 
 
 @contextlib.contextmanager
-def _recorded(options: Any) -> Iterator[IO[str]]:
+def _recorded(options: Options) -> Iterator[IO[str]]:
     from kubette.machines import client, layout, spec
     from kubette.tools.check import recorder
 
-    duration_s = getattr(options, "for")
+    duration_s = options.duration_s
     if min(duration_s, options.settle) <= 0:
         raise FlagError("--for and --settle must be longer than 0s")
     spec.check_name(options.name)

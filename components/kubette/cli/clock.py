@@ -1,4 +1,4 @@
-"""`kubette clock [+SPAN] [--speed N]`: show the cluster's time, step it, or let it run faster. From Python: `api.ClusterClock`."""
+"""`kubette clock [+SPAN] [--speed N]`: show the cluster's time, step it, or let it run faster."""
 
 import json
 import re
@@ -9,36 +9,39 @@ from typing import Any
 from kubette.apimachinery import timestamps
 from kubette.cli import common_flags
 from kubette.cluster.clock import spans
-from kubette.cluster.clock.api import ClusterClock
+from kubette.cluster.clock.api import Clock
+from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import layout, spec
+from kubette.library.cluster import Cluster
+from kubette.machines import layout
+from kubette.stdx import moved
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 USAGE = "kubette clock [+DURATION] [--speed N]"
 
 
+class Options(common_flags.ClusterOptions):
+    speed: float = option.number(0.0, "From now on, let so many seconds pass in each real one: 1 to 1000.")
+    output: str = common_flags.output()
+
+
 def flags() -> FlagSet:
     description = "Show the cluster's time; with +DURATION (90s, 5m, 1h30m, 7d, 1y) let that much pass at once. It never goes back."
-    flag_set = common_flags.flag_set("clock", description, positional=True)
-    flag_set.number("speed", 0.0, "From now on, let so many seconds pass in each real one: 1 to 1000.")
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    return flag_set
+    return common_flags.flag_set("clock", description, positional=True, options=Options)
 
 
-def parse(words: Sequence[str]) -> Any:
+def parse(words: Sequence[str]) -> Options:
     if words and re.match(r"-\d", words[0]):  # it is no flag
         raise FlagError(f"cannot step the clock by {words[0]}: a cluster's time only goes forward")
-    return flags().parse(words)
+    return flags().parse_as(Options, words)
 
 
-def run(options: Any) -> int:
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+def run(options: Options) -> int:
+    common_flags.check_output(options.output)
     steps = [_seconds(word) for word in common_flags.arguments(options, USAGE, 0, 1)]
-    spec.check_name(options.name)
-    place = layout.of(options.name)
-    clock = ClusterClock(place)
+    cluster = Cluster.open(options.name)
+    clock = cluster.clock
     for seconds in steps:
         clock.check_step(seconds)
     if "speed" in options.changed:
@@ -47,7 +50,7 @@ def run(options: Any) -> int:
         for machine in clock.step(seconds):
             print(f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now", file=sys.stderr)
     if steps:
-        _warn_of_certificates(place)
+        _warn_of_certificates(cluster.place)
     print(json.dumps(_report(clock), indent=2) if options.output else _text(clock))
     return 0
 
@@ -69,7 +72,7 @@ def _seconds(word: str) -> float:
     return seconds
 
 
-def _report(clock: ClusterClock) -> dict[str, Any]:
+def _report(clock: Clock) -> dict[str, Any]:
     own, of_machines = clock.setting(), {name: clock.setting(name) for name in clock.machines}
     machines = [
         {"name": name, "time": timestamps.format_time(clock.now(name)), "skewSeconds": round(setting.skew_s, 3), "drift": setting.drift}
@@ -78,7 +81,7 @@ def _report(clock: ClusterClock) -> dict[str, Any]:
     return {"time": timestamps.format_time(clock.now()), "offsetSeconds": round(own.lead_s, 3), "speed": own.speed, "machines": machines}
 
 
-def _text(clock: ClusterClock) -> str:
+def _text(clock: Clock) -> str:
     own = clock.setting()
     lines = [f"Time:    {timestamps.format_time(clock.now())}", f"Offset:  {spans.text(own.lead_s)}", f"Speed:   {own.speed:g}"]
     for name in clock.machines:
@@ -87,3 +90,6 @@ def _text(clock: ClusterClock) -> str:
             skew = spans.text(setting.skew_s) if abs(setting.skew_s) >= 1 else f"{setting.skew_s * 1000:+.0f}ms"
             lines.append(f"Skew:    {name} {skew}" + (f", {setting.drift:+g}s a second" if setting.drift else ""))
     return "\n".join(lines)
+
+
+__getattr__ = moved.names(__name__)

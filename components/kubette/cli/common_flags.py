@@ -1,22 +1,44 @@
-"""Pure: what every command's flags have in common."""
+"""Pure: the flags and argument checks that commands have in common."""
 
-from typing import Any
-
-from kubette.component_base.flags import FlagError, FlagSet
-
-DEFAULT_NAME = "kubette"
+from kubette.component_base import option
+from kubette.component_base.flags import FlagError, FlagSet, Options
+from kubette.machines.spec import DEFAULT_NAME
 
 
-def flag_set(command: str, description: str, positional: bool = False) -> FlagSet:
-    """A command's flags, `--name` among them."""
-    flags = FlagSet(f"kubette {command}", description, positional=positional)
-    flags.string("name", DEFAULT_NAME, "The cluster's name.")
-    return flags
+class ClusterOptions(Options):
+    """The options of a command that works on one cluster."""
+
+    name: str = option.string(DEFAULT_NAME, "The cluster's name.")
 
 
-def arguments(options: Any, usage: str, minimum: int, maximum: int) -> list[str]:
-    """The arguments that are not flags; `usage` is shown when there are too few or too many."""
-    words: list[str] = options.args
-    if not minimum <= len(words) <= maximum:
-        raise FlagError(f"expected '{usage}', got {len(words)} arguments")
-    return words
+def flag_set(
+    command: str,
+    description: str,
+    positional: bool = False,
+    options: type[Options] = ClusterOptions,
+) -> FlagSet:
+    """Return the flags that the class `options` declares."""
+    return option.flag_set(options, f"kubette {command}", description, positional=positional)
+
+
+def output() -> str:
+    """Declare `--output`."""
+    return option.string("", "Output format: json.", shorthand="o")
+
+
+def check_output(value: str, allowed: tuple[str, ...] = ("json",)) -> None:
+    if value and value not in allowed:
+        raise FlagError(f'unable to match a printer suitable for the output format "{value}", allowed formats are: {",".join(allowed)}')
+
+
+def check_api_port(port: int) -> None:
+    """The library takes 0 for any free port, but the command line does not."""
+    if not 1 <= port <= 65535:
+        raise FlagError(f'invalid argument "{port}" for "--api-port" flag: must be between 1 and 65535')
+
+
+def arguments(options: Options, usage: str, minimum: int, maximum: int) -> list[str]:
+    """Return the arguments that are not flags. `usage` is shown when there are too few or too many."""
+    if not minimum <= len(options.args) <= maximum:
+        raise FlagError(f"expected '{usage}', got {len(options.args)} arguments")
+    return options.args

@@ -2,22 +2,27 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
 
+from kubette.cli import common_flags
 from kubette.cluster.access import store_access
+from kubette.component_base import option
 from kubette.component_base.flags import FlagSet
+from kubette.component_base.flags import Options as BaseOptions
 from kubette.machines import image_users, layout
 from kubette.oci import index, layers, store
 from kubette.stdx.tables import table
 
 
+class Options(BaseOptions):
+    prune: bool = option.boolean(False, "Remove every image of which no cluster has a container.")
+
+
 def flags() -> FlagSet:
-    flag_set = FlagSet("kubette images", "Show the images that were pulled or loaded; all clusters share them.")
-    flag_set.bool("prune", False, "Remove every image of which no cluster has a container.")
-    return flag_set
+    description = "Show the images that were pulled or loaded; all clusters share them."
+    return common_flags.flag_set("images", description, options=Options)
 
 
-def run(options: Any) -> int:
+def run(options: Options) -> int:
     with store_access.entered("prune the image store" if options.prune else "read the image store") as kept:
         if not (kept.root / "layers").exists():
             print("No images.")

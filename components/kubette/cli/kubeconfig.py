@@ -1,22 +1,25 @@
 """`kubette kubeconfig [--path]`: the administrator's kubeconfig of a cluster, for use on the host."""
 
-from typing import Any
-
 from kubette.cli import common_flags
-from kubette.cluster.access.admin_kubeconfig import of_cluster
+from kubette.component_base import option
 from kubette.component_base.flags import FlagSet
-from kubette.machines import layout, spec
+from kubette.library.cluster import Cluster
+from kubette.stdx import moved
+
+
+class Options(common_flags.ClusterOptions):
+    path: bool = option.boolean(False, "Print the path of the file instead.")
 
 
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("kubeconfig", "Print the administrator's kubeconfig.")
-    flag_set.bool("path", False, "Print the path of the file instead.")
-    return flag_set
+    description = "Print the administrator's kubeconfig."
+    return common_flags.flag_set("kubeconfig", description, options=Options)
 
 
-def run(options: Any) -> int:
-    spec.check_name(options.name)
-    place = layout.of(options.name)
-    path = of_cluster(place, place.load())
+def run(options: Options) -> int:
+    path = Cluster.open(options.name).kubeconfig
     print(path if options.path else path.read_text(), end="\n" if options.path else "")
     return 0
+
+
+__getattr__ = moved.names(__name__)

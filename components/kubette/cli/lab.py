@@ -3,10 +3,11 @@
 Each builds its situation in seconds, grades what the learner did and says what is missing. Without NAME the one that is under way is meant.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
+from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
 
 if TYPE_CHECKING:
@@ -21,13 +22,16 @@ SOLVED_WITHIN_S = 90.0
 SITUATION_WITHIN_S = 30.0
 
 
+class Options(common_flags.ClusterOptions):
+    wait: float = option.duration(0.0, "How long check waits for the cluster to follow what was typed.")
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("lab", f"Exercises on a running cluster: {USAGE}", positional=True)
-    flag_set.duration("wait", 0.0, "How long check waits for the cluster to follow what was typed.")
-    return flag_set
+    description = f"Exercises on a running cluster: {USAGE}"
+    return common_flags.flag_set("lab", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
+def run(options: Options) -> int:
     from kubette.machines import layout, spec
     from kubette.tools.lab import exercise, library, session
 

@@ -1,22 +1,23 @@
 """`kubette list`: the clusters of this user."""
 
-from typing import Any
-
+from kubette.cli import common_flags
 from kubette.component_base.flags import FlagSet
-from kubette.machines import layout
+from kubette.component_base.flags import Options as BaseOptions
+from kubette.library.cluster import Cluster
 from kubette.stdx.tables import table
 
 
 def flags() -> FlagSet:
-    return FlagSet("kubette list", "List the clusters.")
+    description = "List the clusters."
+    return common_flags.flag_set("list", description, options=BaseOptions)
 
 
-def run(options: Any) -> int:
+def run(options: BaseOptions) -> int:
     rows = [("NAME", "STATUS", "CONTROL-PLANES", "WORKERS", "VERSION", "API")]
-    for place in layout.clusters():
-        cluster = place.load()
-        state = "Running" if place.is_running() else "Stopped"
-        counts = str(len(cluster.control_planes)), str(len(cluster.workers))
-        rows.append((cluster.name, state, *counts, cluster.kubernetes_version, f"https://127.0.0.1:{cluster.api_port}"))
+    for cluster in Cluster.list():
+        state = "Running" if cluster.is_running else "Stopped"
+        stored = cluster.place.load()
+        counts = str(len(stored.control_planes)), str(len(stored.workers))
+        rows.append((stored.name, state, *counts, stored.kubernetes_version, cluster.server))
     print(table(rows) if len(rows) > 1 else "No clusters found; start one with: kubette up")
     return 0

@@ -5,8 +5,8 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
-from kubette.cli import common_flags
 from kubette.machines import spec
+from kubette.machines.spec import DEFAULT_NAME
 
 
 class Typed:
@@ -27,7 +27,7 @@ class Typed:
 
 
 def _flag(cluster: spec.Cluster) -> str:
-    return "" if cluster.name == common_flags.DEFAULT_NAME else f" --name {cluster.name}"
+    return "" if cluster.name == DEFAULT_NAME else f" --name {cluster.name}"
 
 
 def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:

@@ -3,17 +3,15 @@
 import asyncio
 import json
 from pathlib import Path
-from typing import Any
 
 from kubette.cli import common_flags
 from kubette.client import kubeconfig, rest
-from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
-from kubette.component_base import config_file, shipped_files
+from kubette.component_base import config_file, option, shipped_files
 from kubette.component_base.config_shape import ShapeError
 from kubette.component_base.flags import FlagSet
-from kubette.machines import layout, spec
+from kubette.library.cluster import Cluster
 from kubette.tools.scale_test import load, plot, report, steps
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
@@ -21,17 +19,18 @@ __path__: list[str] = []  # This was a package, and its modules stay importable:
 USAGE = "kubette scale-test FILE"
 
 
+class Options(common_flags.ClusterOptions):
+    report_dir: str = option.string("scale-report", "Where report.json and plot.svg are written.")
+    kubeconfig: str = option.string("", "Test the cluster of this file instead.")
+    keep: bool = option.boolean(False, "Leave the test's namespace and what is in it.")
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set(
-        "scale-test", f"Put load on a cluster in steps: {USAGE}. density.yaml and smoke.yaml are built in.", positional=True
-    )
-    flag_set.string("report-dir", "scale-report", "Where report.json and plot.svg are written.")
-    flag_set.string("kubeconfig", "", "Test the cluster of this file instead.")
-    flag_set.bool("keep", False, "Leave the test's namespace and what is in it.")
-    return flag_set
+    description = f"Put load on a cluster in steps: {USAGE}. density.yaml and smoke.yaml are built in."
+    return common_flags.flag_set("scale-test", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
+def run(options: Options) -> int:
     (name,) = common_flags.arguments(options, USAGE, 1, 1)
     shipped, folder = shipped_files.MANIFESTS / "scale" / name, Path(options.report_dir)
     try:
@@ -51,9 +50,7 @@ def run(options: Any) -> int:
 
 
 def _own_kubeconfig(name: str) -> str:
-    spec.check_name(name)
-    place = layout.of(name)
-    cluster = place.load()
-    if not place.is_running():
+    cluster = Cluster.open(name)
+    if not cluster.is_running:
         raise CommandError(f'cluster "{name}" is stopped; kubette up --name {name} starts it')
-    return str(admin_kubeconfig.of_cluster(place, cluster))
+    return str(cluster.kubeconfig)

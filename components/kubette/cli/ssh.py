@@ -4,7 +4,6 @@ Everything after NAME belongs to the command, as with ssh: `kubette ssh node01 l
 """
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.cli import common_flags
 from kubette.cluster.access.on_machines import init_pid
@@ -12,22 +11,23 @@ from kubette.component_base.flags import FlagError, FlagSet
 
 
 def flags() -> FlagSet:
-    return common_flags.flag_set("ssh", "A login shell, or a command, on a machine: kubette ssh NAME [-- COMMAND...]", positional=True)
+    description = "A login shell, or a command, on a machine: kubette ssh NAME [-- COMMAND...]"
+    return common_flags.flag_set("ssh", description, positional=True)
 
 
-def parse(words: Sequence[str]) -> Any:
+def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
     """Flags end at the machine's name."""
     rest, own = list(words), []
     while rest and rest[0].startswith("-"):
         own.append(rest.pop(0))
         if own[-1] == "--name" and rest:
             own.append(rest.pop(0))
-    options = flags().parse(own)
+    options = flags().parse_as(common_flags.ClusterOptions, own)
     options.args = rest
     return options
 
 
-def run(options: Any) -> int:
+def run(options: common_flags.ClusterOptions) -> int:
     if not options.args:
         raise FlagError("expected 'kubette ssh NAME [-- COMMAND...]', got no machine")
     name, *command = options.args

@@ -1,33 +1,31 @@
 """`kubette status`: the machines of a cluster and what stands around them."""
 
 import json
-from typing import Any
 
 from kubette.cli import common_flags
 from kubette.cluster import fault_journal, surroundings
-from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import client, image_users, layout, spec
+from kubette.component_base.flags import FlagSet
+from kubette.library.cluster import Cluster
+from kubette.machines import image_users
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
 
 
+class Options(common_flags.ClusterOptions):
+    output: str = common_flags.output()
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("status", "Show the machines of a cluster.")
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    return flag_set
+    description = "Show the machines of a cluster."
+    return common_flags.flag_set("status", description, options=Options)
 
 
-def run(options: Any) -> int:
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
-    spec.check_name(options.name)
-    place = layout.of(options.name)
+def run(options: Options) -> int:
+    common_flags.check_output(options.output)
+    opened = Cluster.open(options.name)
+    place = opened.place
     cluster = place.load()
-    status = {"running": False, **_stopped(cluster)}
-    if place.is_running():
-        with client.Control(place) as control:
-            status = {"running": True, **control.status()}
-    status |= {"offline": cluster.offline, "hostPorts": cluster.host_ports, "runtime": cluster.runtime}
+    status = opened.status()
     if options.output == "json":
         print(json.dumps(status, indent=2))
         return 0
@@ -47,13 +45,6 @@ def run(options: Any) -> int:
     if refusal := next((user.no_overlay for user in image_users.of(place) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0
-
-
-def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
-    machines = [
-        {"name": m.name, "role": m.role, "address": m.address, "state": "off", "pid": 0, "startedAt": 0.0, "reason": ""} for m in cluster.machines
-    ]
-    return {"name": cluster.name, "pid": 0, "apiPort": cluster.api_port, "kubernetesVersion": cluster.kubernetes_version, "machines": machines}
 
 
 def age(seconds: float) -> str:

@@ -1,35 +1,35 @@
 """`kubette trace pod/web`: the way of one pod through the cluster as it happened, from the request to the kubelet's report, with times."""
 
-from typing import Any
+import json
 
 from kubette.cli import common_flags
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base import option
+from kubette.component_base.flags import FlagSet
+from kubette.library.cluster import Cluster
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 USAGE = "kubette trace KIND/NAME"
 
 
+class Options(common_flags.ClusterOptions):
+    namespace: str = option.string("default", "The namespace of the pod.", shorthand="n")
+    output: str = common_flags.output()
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("trace", f"What happened to a pod, step by step: {USAGE}", positional=True)
-    flag_set.string("namespace", "default", "The namespace of the pod.", shorthand="n")
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    return flag_set
+    description = f"What happened to a pod, step by step: {USAGE}"
+    return common_flags.flag_set("trace", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
-    import json
-
+def run(options: Options) -> int:
     from kubette.cluster.errors import CommandError
-    from kubette.machines import layout, spec
     from kubette.tools.trace import gather, story
 
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    common_flags.check_output(options.output)
     (target,) = common_flags.arguments(options, USAGE, 1, 1)
-    spec.check_name(options.name)
     kind, name = gather.parse_target(target)
-    place = layout.of(options.name)
+    place = Cluster.open(options.name).place
     cluster = place.load()
     if not place.is_running():
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')

@@ -1,24 +1,27 @@
 """`kubette versions [LINE]`: the releases a cluster can be of: the newest of every line, or all of one line, alpha and beta releases too."""
 
 import json
-from typing import Any
 
 from kubette.api import releases
 from kubette.api.releases import Release
+from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
 from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.flags import Options as BaseOptions
 from kubette.stdx.tables import table
 
 
+class Options(BaseOptions):
+    output: str = common_flags.output()
+
+
 def flags() -> FlagSet:
-    flag_set = FlagSet("kubette versions", "List the releases of Kubernetes that clusters can be of: kubette versions [LINE]", positional=True)
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    return flag_set
+    description = "List the releases of Kubernetes that clusters can be of: kubette versions [LINE]"
+    return common_flags.flag_set("versions", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+def run(options: Options) -> int:
+    common_flags.check_output(options.output)
     if len(options.args) > 1:
         raise FlagError("expected at most one line, such as v1.36")
     shown = _of_line(options.args[0]) if options.args else _newest_of_lines()

@@ -1,108 +1,40 @@
 """`kubette why pod/web`: node by node, which plugin refuses the pod and which scores it gets."""
 
-import asyncio
-import functools
 import json
-from pathlib import Path
-from typing import Any
 
-from kubette.apimachinery import meta
 from kubette.cli import common_flags
-from kubette.client import kubeconfig, resources, rest
-from kubette.cluster.access import admin_kubeconfig, calls, on_machines
 from kubette.cluster.errors import CommandError
+from kubette.component_base import option
 from kubette.component_base.flags import FlagError, FlagSet
-from kubette.machines import client, layout, spec
-from kubette.stdx.tables import table
-
-Object = dict[str, Any]
+from kubette.library.cluster import Cluster
+from kubette.stdx import moved
+from kubette.tools import why
 
 USAGE = "kubette why pod/NAME"
-TIMEOUT_S = 60.0
-_SCORED_ROWS, _REFUSED_ROWS = 10, 3  # in all, and for each reason
-_PROGRAMS = {"why": "kubette.kube_scheduler.why:main"}
+
+
+class Options(common_flags.ClusterOptions):
+    namespace: str = option.string("default", "The namespace of the pod.", shorthand="n")
+    output: str = option.string("", "Output format: wide (every node of a large cluster) or json.", shorthand="o")
 
 
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("why", f"Which nodes refuse a pod, and how the others are scored: {USAGE}", positional=True)
-    flag_set.string("namespace", "default", "The namespace of the pod.", shorthand="n")
-    flag_set.string("output", "", "Output format: wide (every node of a large cluster) or json.", shorthand="o")
-    return flag_set
+    description = f"Which nodes refuse a pod, and how the others are scored: {USAGE}"
+    return common_flags.flag_set("why", description, positional=True, options=Options)
 
 
-def run(options: Any) -> int:
-    if options.output not in ("", "json", "wide"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json,wide')
+def run(options: Options) -> int:
+    common_flags.check_output(options.output, ("json", "wide"))
     (target,) = common_flags.arguments(options, USAGE, 1, 1)
     kind, _, name = target.rpartition("/")
     if kind.lower() not in ("", "po", "pod", "pods") or not name:
         raise FlagError(f"expected '{USAGE}', got \"{target}\"")
-    spec.check_name(options.name)
-    place = layout.of(options.name)
-    cluster = place.load()
-    if not place.is_running():
+    cluster = Cluster.open(options.name)
+    if not cluster.is_running:
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
-    pod = asyncio.run(_pod(admin_kubeconfig.of_cluster(place, cluster), options.namespace, name))
-    answer = {
-        "pod": meta.key(pod),
-        "schedulerName": pod["spec"]["schedulerName"],
-        "nodeName": pod["spec"].get("nodeName", ""),
-        "schedulingGates": [gate["name"] for gate in pod["spec"].get("schedulingGates") or ()],
-        **_explanation(place, cluster, pod),
-    }
-    print(json.dumps(answer, indent=2) if options.output == "json" else render(answer, options.output == "wide"))
+    answer = why.explain(cluster.place, options.namespace, name)
+    print(json.dumps(answer, indent=2) if options.output == "json" else why.render(answer, options.output == "wide"))
     return 0
 
 
-async def _pod(config: Path, namespace: str, name: str) -> Object:
-    try:
-        async with rest.Client(kubeconfig.from_file(str(config)), user_agent="kubette") as api:
-            return await api.get(resources.PODS, namespace, name)
-    except rest.FAILURES as error:
-        raise CommandError(str(error)) from None
-
-
-def _explanation(place: layout.Layout, cluster: spec.Cluster, pod: Object) -> Object:
-    with client.Control(place) as control:
-        running = {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
-    problem = f'no kube-scheduler on a control plane runs with the profile "{pod["spec"]["schedulerName"]}"'
-    for machine in (one.name for one in cluster.control_planes if one.name in running):
-        done = on_machines.run(running[machine], functools.partial(calls.Programs(_PROGRAMS).call, ["why", json.dumps(pod)]), TIMEOUT_S)
-        last = done.output.rstrip().rpartition("\n")[2]
-        answer: Object = {"error": f"no answer in {TIMEOUT_S:g}s" if done.code == on_machines.TIMED_OUT else last} if done.code else json.loads(last)
-        if "nodes" in answer:
-            return answer
-        if answer:
-            problem = f"cannot decide as the kube-scheduler of {machine} does: {answer['error']}"
-    raise CommandError(problem)
-
-
-def render(answer: Object, is_wide: bool) -> str:
-    nodes, own = answer["nodes"], answer["nodeName"]
-    fitting = [node for node in nodes if "scores" in node]
-    where = f"is on {own}. If {answer['schedulerName']} decided again now" if own else f"has no node. For {answer['schedulerName']}"
-    parts = [f"Pod {answer['pod']} {where}, {len(fitting)} of {len(nodes)} nodes {'would ' if own else ''}fit."]
-    if answer["schedulingGates"]:
-        parts.append(f"It is not tried before its scheduling gates are removed: {', '.join(answer['schedulingGates'])}.")
-
-    def shown(group: list[Object], rows: int) -> list[Object]:
-        return [node for index, node in enumerate(group) if is_wide or index < rows or node["name"] == own]
-
-    if fitting:
-        rows = [(node["name"], *map(str, (node["total"], *node["scores"].values()))) for node in shown(fitting, _SCORED_ROWS)]
-        more = f"\n({len(fitting) - len(rows)} more; -o wide shows all)" if len(rows) < len(fitting) else ""
-        parts.append(table([("NODE", "TOTAL", *fitting[0]["scores"]), *rows]) + more)
-    refusals: dict[tuple[str, str], list[Object]] = {}
-    for node in nodes[len(fitting) :]:
-        refusals.setdefault((node["refusedBy"], ", ".join(node["reasons"])), []).append(node)
-    rows = []
-    for words, group in refusals.items():
-        names = [node["name"] for node in shown(group, _REFUSED_ROWS)]
-        rows += [(name, *words) for name in names + [f"({len(group) - len(names)} more)"] * (len(names) < len(group))]
-    if rows:
-        parts.append(table([("NODE", "REFUSED BY", "REASON"), *rows]))
-    if "message" in answer:
-        parts.append(answer["message"])
-    if room := answer.get("preemption"):
-        parts.append(f"Preemption makes room on {room['node']} by evicting {', '.join(room['victims'])}.")
-    return "\n\n".join(parts)
+__getattr__ = moved.names(__name__)

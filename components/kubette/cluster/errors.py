@@ -1,13 +1,47 @@
-"""Pure: failures of the command line."""
+"""Pure: the errors of the library and the command line. Messages are for the user, without a leading `error:`."""
+
+from kubette.machines.errors import ClusterError
+
+__all__ = ["ClusterError", "CommandError", "ConfigError", "PhaseError", "ProgramError"]
 
 
-class CommandError(Exception):
-    """The command cannot be carried out; the text is for the user, without a leading `error:`."""
+class CommandError(ClusterError):
+    """A command cannot be carried out."""
+
+
+class ConfigError(CommandError, ValueError):
+    """A cluster's settings are invalid, or do not fit the cluster that exists."""
 
 
 class PhaseError(CommandError):
-    """A phase of `kubette up` failed: `component` failed first, `tail` are its last log lines; `killed` says that it was killed from outside."""
+    """A cluster failed to start.
+
+    `component` names the component that failed first, and `tail` holds its last log lines.
+    `killed` is true if it was killed from outside.
+    """
 
     def __init__(self, component: str, message: str, tail: list[str], killed: bool = False) -> None:
         super().__init__(message)
-        self.component, self.tail, self.killed = component, tail, killed
+        self.component = component
+        self.tail = tail
+        self.killed = killed
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self.component, str(self), self.tail, self.killed), vars(self)
+
+
+class ProgramError(ClusterError):
+    """A program on the host or on a machine exited with a code other than 0.
+
+    `returncode`, `stdout` and `stderr` are as in `subprocess.CompletedProcess`.
+    """
+
+    def __init__(self, command: str, returncode: int, stdout: str, stderr: str) -> None:
+        super().__init__(command, returncode, stdout, stderr)
+        self.command = command
+        self.returncode = returncode
+        self.stdout = stdout
+        self.stderr = stderr
+
+    def __str__(self) -> str:
+        return f"{self.command}: exit code {self.returncode}\n{self.stdout}{self.stderr}".rstrip()

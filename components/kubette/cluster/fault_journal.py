@@ -1,7 +1,7 @@
 """`chaos/journal.jsonl` in a cluster's folder: a line for every fault that hit, and one for its healing.
 
 A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and `proof`. `boot` tells one run of the
-cluster from the next, and `memo` is what healing needs to know. Only the keeper writes.
+cluster from the next, and `memo` is what healing needs to know. Only the daemon writes.
 """
 
 import fcntl
@@ -9,13 +9,13 @@ import json
 from pathlib import Path
 from typing import Any
 
+from kubette.cluster.access import polling
 from kubette.machines import client, layout
 from kubette.stdx import files
-from kubette.tools.chaos import targets
 
 Record = dict[str, Any]
 HIT, HEALED = "hit", "healed"
-KEEPER_END_TIMEOUT_S = 10.0
+DAEMON_END_TIMEOUT_S = 10.0
 BYTES_MAX = 8 << 20  # some ten thousand faults
 
 
@@ -56,7 +56,12 @@ def shorten(place: layout.Layout) -> None:
 
 
 def boot_of(supervisor_pid: int) -> str:
-    return f"{supervisor_pid}:{targets.started_at(supervisor_pid)}"
+    """Return an id for this run of the cluster: the supervisor's pid and its start time, which is field 22 of stat."""
+    try:
+        fields = Path(f"/proc/{supervisor_pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
+    except OSError:  # The process has exited.
+        fields = []
+    return f"{supervisor_pid}:{fields[19] if fields else 0}"
 
 
 def in_force(place: layout.Layout) -> list[Record]:
@@ -71,24 +76,31 @@ def in_force(place: layout.Layout) -> list[Record]:
     return [record for record in unhealed if record.get("boot") == boot]
 
 
-def keeper_socket(place: layout.Layout) -> Path:
-    return folder(place) / "keeper.sock"
+def daemon_socket(place: layout.Layout) -> Path:
+    return folder(place) / "keeper.sock"  # Daemons of earlier releases may still be listening there.
 
 
-def keeper_lock(place: layout.Layout) -> Path:
-    """Locked as long as the keeper lives."""
+def daemon_lock(place: layout.Layout) -> Path:
+    """Locked as long as the daemon lives."""
     return folder(place) / "lock"
 
 
-def wait_for_keeper(place: layout.Layout) -> None:
+def wait_for_daemon(place: layout.Layout) -> None:
     """Of a cluster that went down: it takes its faults off the disk and writes their last lines."""
 
     def is_gone() -> bool:
         try:
-            with keeper_lock(place).open() as lock:
+            with daemon_lock(place).open() as lock:
                 fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except OSError as error:
             return not isinstance(error, BlockingIOError)
         return True
 
-    targets.wait_for(is_gone, KEEPER_END_TIMEOUT_S)
+    polling.wait_for(is_gone, DAEMON_END_TIMEOUT_S)
+
+
+# Former names.
+KEEPER_END_TIMEOUT_S = DAEMON_END_TIMEOUT_S
+keeper_socket = daemon_socket
+keeper_lock = daemon_lock
+wait_for_keeper = wait_for_daemon

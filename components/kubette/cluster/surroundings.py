@@ -8,8 +8,8 @@ from kubette.machines import spec
 
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
     """What the cluster reaches."""
-    carrier = status.get("gateway", {}).get("wayOut", {}).get("carrier")
-    outside = "offline (kubette up --offline=false opens it)" if cluster.offline else f"online through {carrier}" if carrier else "online"
+    backend = status.get("gateway", {}).get("wayOut", {}).get("carrier")
+    outside = "offline (kubette up --offline=false opens it)" if cluster.offline else f"online through {backend}" if backend else "online"
     return "; ".join([f"Network: {outside}", *(f"{spec.HOST_NAME}:{port} is this computer's localhost:{port}" for port in cluster.host_ports)])
 
 

@@ -10,11 +10,12 @@ import socket
 from typing import Any
 
 from kubette.machines import layout
+from kubette.machines.errors import ClusterError
 
 ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 
 
-class ControlError(Exception):
+class ControlError(ClusterError):
     """The supervisor refused, or there is none; the text is for the user."""
 
 

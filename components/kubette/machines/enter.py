@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from kubette.machines import etc_files, namespaces
+from kubette.machines.errors import ClusterError
 from kubette.stdx import saved_text
 
 NOT_ENTERED = 126  # exit code of a program for which the machine has no door any more
@@ -40,7 +41,7 @@ SIGNALLED = 128  # the shell's convention: 128 + the number of the signal
 Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
 
 
-class EnterError(Exception):
+class EnterError(ClusterError):
     """The machine cannot be entered; the text says why."""
 
 

@@ -6,9 +6,10 @@ import signal
 import socket
 
 from kubette.machines import layout, machine, namespaces, spec, supervisor, warm
+from kubette.machines.errors import ClusterError
 
 
-class LaunchError(Exception):
+class LaunchError(ClusterError):
     """The supervisor did not start; the text says why."""
 
 

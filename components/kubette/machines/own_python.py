@@ -46,8 +46,10 @@ def write(target: Path, named: Sequence[str]) -> Path:
 
 def enter(target: Path) -> None:
     """Begin this command again in a Python of its own, where the one that runs is not found on machines."""
-    if os.environ.pop(_ENTERED, None):
+    if os.environ.pop(_ENTERED, None) or Path(sysconfig.get_path("purelib"), interpreter.PATH_FILE).exists():
         return
     if named := folders():
         python = str(write(target, named))
-        os.execve(python, [python, "-P", "-m", "kubette.cli", *sys.argv[1:]], {**os.environ, _ENTERED: "yes"})
+        main = sys.modules["__main__"].__spec__  # None in the installed `kubette` script
+        module = main.name if main and main.name.startswith("kubette.") else "kubette.cli"
+        os.execve(python, [python, "-P", "-m", module, *sys.argv[1:]], {**os.environ, _ENTERED: "yes"})

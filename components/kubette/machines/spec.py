@@ -9,7 +9,9 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from kubette.api import hollow_nodes, releases
+from kubette.machines.errors import ClusterError
 
+DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
@@ -26,8 +28,10 @@ CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 
 
 STYLES = ("kubeadm", "systemd")
 RUNTIMES = ("embedded", "containerd")
-# Of the way out, in the order in which "auto" tries them. With Debian 12's pasta a closed port, or a half-closed connection, is waited for in vain.
-CARRIERS = ("slirp4netns", "relay", "pasta")
+# In the order in which "auto" tries them.
+# With Debian 12's pasta a closed port, or a half-closed connection, is waited for in vain.
+EGRESS_BACKENDS = ("slirp4netns", "relay", "pasta")
+CARRIERS = EGRESS_BACKENDS  # the former name
 ETCD_MACHINE = "etcd-server"
 # For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the machine (as kind has it).
 DISK_IS_SHARED: dict[str, Any] = {
@@ -38,7 +42,7 @@ DISK_IS_SHARED: dict[str, Any] = {
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 
 
-class SpecError(ValueError):
+class SpecError(ClusterError, ValueError):
     """What was asked for cannot be a cluster; the text is for the user."""
 
 
@@ -81,6 +85,11 @@ class Cluster:
     runtime: str = "embedded"
     hollow_nodes: int = 0
     pod_network: str = POD_NETWORK
+
+    @property
+    def egress(self) -> str:
+        """The egress backend. The field keeps the name under which it is stored."""
+        return self.way_out
 
     @property
     def has_containerd(self) -> bool:
@@ -176,7 +185,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
             joined=tuple(data["joined"]),
             by_hand=data.get("byHand", False),
             has_storage=data.get("hasStorage", False),
-            offline=data.get("offline", True),  # a cluster that was made without a way out gets none unasked
+            offline=data.get("offline", True),  # a cluster that was made without egress gets none unasked
             way_out=data.get("wayOut", "auto"),
             host_ports=tuple(data.get("hostPorts", ())),
             hollow_nodes=data.get("hollowNodes", 0),

@@ -1,5 +1,5 @@
-"""Clusters for other people's tests: the pytest plugin (`plugin.py`), and what its fixtures hand out (`cluster.py`, `events.py`).
+"""Clusters for other people's tests: the pytest plugin (`plugin.py`), and what its fixtures hand out (`cluster.py`).
 
 Every pytest of an environment that has kubette imports this package, so it imports nothing. pytest's process starts no machine itself:
-a keeper does (`keeper.py`), which outlives it just long enough to remove them.
+a daemon does (`daemon.py`), which outlives it just long enough to remove them.
 """

@@ -1,90 +1,73 @@
-"""What children of the keeper do: prepare a state, boot a copy of it, remove a cluster."""
+"""What children of the daemon do: prepare a state, boot a copy of it, and remove a cluster."""
 
 import dataclasses
 import io
 import math
 import os
 import signal
-from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.cli import down, up
-from kubette.cluster import cluster_copy, host_checks
-from kubette.cluster.errors import CommandError
+from kubette.cluster import config as cluster_config
+from kubette.cluster import lifecycle
+from kubette.cluster.config import ANY_PORT, ClusterConfig
+from kubette.cluster.errors import ClusterError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes, leader_leases
-from kubette.machines import client, clocks, layout, processes, spec
-from kubette.testing import prepared, serving
-from kubette.testing.api import Api
-from kubette.testing.errors import ClusterError
+from kubette.library import serving
+from kubette.library.api import Api
+from kubette.machines import client, clocks, layout, processes
+from kubette.testing import prepared
 
 
-def start(place: layout.Layout, flags: Sequence[str], states: prepared.States) -> None:
-    """A fresh cluster by the flags of `kubette up`."""
-    options = up.flags().parse(flags)
-    wanted = up.adjusted(up.planned(options), options)
-    hollow = hollow_nodes.read(place, wanted, options.hollow_config)
-    up.check_host(wanted)
-    # What a cluster may reach is decided at each start.
-    sealed = dataclasses.replace(wanted, offline=True, way_out="auto", host_ports=())
+def start(place: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
+    """Boot a fresh cluster at `place`, as a copy of the prepared state for its configuration."""
+    wanted = lifecycle.resolve(cluster_config.plan(config), config.to_dict())
+    hollow = hollow_nodes.read(place, wanted, config.hollow_config)
+    # What a cluster may reach is decided at each start, so one state serves all network settings.
+    sealed = dataclasses.replace(config, offline=True, egress="auto", host_ports=())
+    changes = {"api_port": ANY_PORT, "offline": wanted.offline, "host_ports": wanted.host_ports}
+    if not wanted.offline:
+        changes["egress"] = wanted.egress
+    shape = cluster_config.plan(sealed)
     for is_last_try in (False, True):
-        with states.of(sealed, hollow.file) as state:
+        with states.of(shape, hollow.file) as state:
             if is_last_try or not state.exists():
                 prepared.discard(state)
-                _prepare(place, dataclasses.replace(sealed, name=place.root.name), hollow, state)
+                _prepare(place, sealed, state)
                 is_last_try = True
         try:
-            with states.of(sealed, hollow.file) as state:
-                place.root.mkdir(mode=0o700)
-                copied = cluster_copy.copy(state, place)
-            _boot(place, dataclasses.replace(copied, offline=wanted.offline, way_out=wanted.way_out, host_ports=wanted.host_ports), hollow)
+            lifecycle.fork(state, place, changes, _silent(), source_lock=states.of(shape, hollow.file))
             serving.wait(Api(place.kubeconfig), _started(place))
             return
-        except (ClusterError, CommandError, spec.SpecError):
-            # A state of an earlier run may be damaged: the computer lost power, or a cache of CI has restored it in part.
+        except ClusterError:
+            # The state of an earlier run may be damaged by a power cut, or by a CI cache that restored part of it.
             remove(place)
             if is_last_try:
                 raise
 
 
 def start_copy(source: layout.Layout, place: layout.Layout) -> None:
-    """`kubette fork`."""
-    place.root.mkdir(mode=0o700)
-    cluster = cluster_copy.copy(source, place)
-    _boot(place, cluster, hollow_nodes.read(place, cluster, ""))
+    """Boot a copy of a test's cluster."""
+    lifecycle.fork(source, place, {"api_port": ANY_PORT}, _silent())
     serving.wait(Api(place.kubeconfig), _started(place))
 
 
 def stop(place: layout.Layout) -> None:
-    try:
-        down.stop(place, timeout_s=0.0)
-    except client.ControlError:
-        if place.is_running():  # else it has ended by itself meanwhile
-            raise
+    lifecycle.stop(place, timeout_s=0.0)
 
 
 def remove(place: layout.Layout) -> None:
-    if place.root.exists():
-        stop(place)
-        down.remove_tree(place)
+    lifecycle.delete(place)
 
 
-def _boot(place: layout.Layout, cluster: spec.Cluster, hollow: hollow_nodes.Wanted) -> None:
-    api_socket = host_checks.reserve_any_port()
-    cluster = dataclasses.replace(cluster, api_port=api_socket.getsockname()[1])
-    up.boot(place, cluster, hollow, api_socket, Progress(io.StringIO()), purge_on_failure=False)
+def _silent() -> Progress:
+    return Progress(io.StringIO())
 
 
-def _started(place: layout.Layout) -> float:
-    with client.Control(place) as control:
-        return min(clocks.read(place, machine["name"]).wall_at(machine["startedAt"]) for machine in control.status()["machines"])
-
-
-def _prepare(place: layout.Layout, cluster: spec.Cluster, hollow: hollow_nodes.Wanted, state: layout.Layout) -> None:
-    """A new cluster is made at `place`, left so that a boot has nothing to wait for, and moved to `state`."""
-    place.root.mkdir(mode=0o700)
+def _prepare(place: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
+    """Create a cluster at `place`, stop it so that its next boot has nothing to wait for, and move it to `state`."""
     try:
-        _boot(place, cluster, hollow)
+        cluster = lifecycle.create(dataclasses.replace(config, name=place.root.name, api_port=ANY_PORT), _silent())
         api = Api(place.kubeconfig)
         serving.wait_rolled_out(api)
         serving.wait(api, _started(place))
@@ -94,6 +77,11 @@ def _prepare(place: layout.Layout, cluster: spec.Cluster, hollow: hollow_nodes.W
         place.root.rename(state.root)
     finally:
         remove(place)
+
+
+def _started(place: layout.Layout) -> float:
+    with client.Control(place) as control:
+        return min(clocks.read(place, machine["name"]).wall_at(machine["startedAt"]) for machine in control.status()["machines"])
 
 
 def _stop_leaders(place: layout.Layout) -> None:

@@ -9,14 +9,15 @@ from typing import Any, Protocol, TypeVar, cast
 
 import pytest
 
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError
 from kubette.testing import report, shape
 from kubette.testing.cluster import Cluster
-from kubette.testing.errors import ClusterError
 from kubette.testing.orders import Order, Orders
 from kubette.tools.chaos.api import Chaos
 
 T = TypeVar("T")
-Flags = tuple[str, ...]
+Flags = ClusterConfig  # the former name
 Node = pytest.Item | pytest.Collector
 
 _NODES: dict[str, type[Node]] = {
@@ -63,18 +64,18 @@ class Clusters:
         self._asked: list[Cluster] = []  # for by the running test, shared ones too
         self._setting_up: list[pytest.FixtureRequest] = []  # fixtures that outlive a test
         self._of_fixtures: list[tuple[str | None, Cluster]] = []
-        self._shared: dict[tuple[str, Flags], Cluster] = {}
-        self._last_flags: Flags | None = None
-        self._ahead: Order | None = None  # by the last flags
+        self._shared: dict[tuple[str, ClusterConfig], Cluster] = {}
+        self._last_config: ClusterConfig | None = None
+        self._ahead: Order | None = None  # by the last config
 
     def __repr__(self) -> str:
         return "<kubette_cluster>"
 
-    def __call__(self, *, scope: str | None = None, **flags: object) -> Cluster:
+    def __call__(self, config: ClusterConfig | None = None, /, *, scope: str | None = None, **settings: object) -> Cluster:
         """See the fixture."""
         __tracebackhide__ = True
         with _in_one_line():
-            wanted = shape.flags(flags)
+            wanted = shape.config(settings, config)
             if scope is not None:
                 return self._hand_out(self._share(scope, wanted))
             return self._own(self._order(wanted, self._setting_up[-1].node if self._setting_up else self._position.item))
@@ -92,12 +93,12 @@ class Clusters:
         """A cluster that outlives the test is healed of the faults that it got meanwhile."""
         earlier: dict[Cluster, set[int]] = {}
 
-        def door(cluster: Cluster) -> Chaos:
+        def chaos_of(cluster: Cluster) -> Chaos:
             if cluster not in earlier:
                 earlier[cluster] = {fault["id"] for fault in cluster.chaos.in_force()}
             return cluster.chaos
 
-        yield self.following(door)
+        yield self.following(chaos_of)
         for cluster, kept in earlier.items():
             if cluster in self._alive and cluster not in self._owned:
                 cluster.chaos.heal({fault["id"] for fault in cluster.chaos.in_force()} - kept)
@@ -112,21 +113,22 @@ class Clusters:
             with contextlib.suppress(ClusterError):
                 self._ahead.wait()
 
-    def _keeper(self) -> Orders:
+    def _daemon(self) -> Orders:
         self._orders = self._orders or Orders()
         return self._orders
 
-    def _order(self, flags: Flags, owner: Node) -> Order:
+    def _order(self, config: ClusterConfig, owner: Node) -> Order:
         """The next cluster is taken to be like this one, unless this one was unlike the last."""
         ahead, self._ahead = self._ahead, None
-        is_again, self._last_flags = self._last_flags in (None, flags), flags
+        is_again = self._last_config in (None, config)
+        self._last_config = config
         if ahead is not None and not is_again:
             with contextlib.suppress(ClusterError):
-                self._keeper().remove(ahead.wait()).wait()
-        order = ahead if ahead is not None and is_again else self._keeper().start(flags)
+                self._daemon().remove(ahead.wait()).wait()
+        order = ahead if ahead is not None and is_again else self._daemon().start(config)
         order.wait()
         if self._boots_ahead and is_again and self._is_wanted_after(owner):
-            self._ahead = self._keeper().start(flags)
+            self._ahead = self._daemon().start(config)
         return order
 
     def _is_wanted_after(self, owner: Node) -> bool:
@@ -135,18 +137,18 @@ class Clusters:
         to_come = itertools.dropwhile(lambda item: item is not current, current.session.items)
         return any("kubette_cluster" in getattr(item, "fixturenames", ()) and owner not in item.listchain() for item in to_come)
 
-    def _share(self, scope: str, flags: Flags) -> Cluster:
+    def _share(self, scope: str, config: ClusterConfig) -> Cluster:
         if scope not in _NODES:
             raise ClusterError(f'scope "{scope}" is none of {", ".join(_NODES)}')
         item = self._position.item
         node = item.getparent(_NODES[scope]) or (item.session if scope == "package" else item)  # as it is with fixtures
-        if self._shared.get((node.nodeid, flags)) not in self._alive:
-            cluster = self._shared[node.nodeid, flags] = self._made(self._order(flags, node))
+        if self._shared.get((node.nodeid, config)) not in self._alive:
+            cluster = self._shared[node.nodeid, config] = self._made(self._order(config, node))
             if node is item:
                 self._owned.append(cluster)
             else:
                 node.addfinalizer(functools.partial(self._remove, cluster))
-        return self._shared[node.nodeid, flags]
+        return self._shared[node.nodeid, config]
 
     def _own(self, order: Order) -> Cluster:
         cluster = self._made(order)
@@ -157,7 +159,7 @@ class Clusters:
         return self._hand_out(cluster)
 
     def _made(self, order: Order) -> Cluster:
-        self._alive.append(Cluster(order.wait(), self._project, lambda source: self._own(self._keeper().fork(source.place))))
+        self._alive.append(Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.place))))
         return self._alive[-1]
 
     def _hand_out(self, cluster: Cluster) -> Cluster:
@@ -175,7 +177,7 @@ class Clusters:
         if cluster in self._alive:
             self._alive.remove(cluster)
             cluster.close()
-            self._keeper().remove(cluster.place).wait()
+            self._daemon().remove(cluster.place).wait()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:

@@ -1,4 +1,4 @@
-"""pytest's side of the keeper: starting it, and telling it what to do."""
+"""pytest's side of the daemon: starting it, and telling it what to do."""
 
 import itertools
 import json
@@ -10,15 +10,15 @@ from typing import Any
 
 from kubette.cluster import host_checks
 from kubette.cluster.access.machine_commands import tail
-from kubette.cluster.errors import CommandError
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError, CommandError
 from kubette.machines import layout, own_python
 from kubette.stdx import descriptors
 from kubette.testing import runs
-from kubette.testing.errors import ClusterError
 
 
 class Order:
-    """One that was given. Waiting needs no time limit: each of the keeper's steps has one."""
+    """One that was given. Waiting needs no time limit: each of the daemon's steps has one."""
 
     def __init__(self, place: layout.Layout, answer_fd: int, run: runs.Run) -> None:
         self.place, self._run = place, run
@@ -30,7 +30,7 @@ class Order:
             with self._answers:
                 self._line = self._answers.readline()
         if not self._line:
-            raise ClusterError("\n  ".join(["the keeper of this run's clusters has ended", *tail(self._run.log)]))
+            raise ClusterError("\n  ".join(["the daemon of this run's clusters has ended", *tail(self._run.log)]))
         if failure := json.loads(self._line):
             raise ClusterError(failure)
         return self.place
@@ -51,8 +51,8 @@ class Orders:
         python = own_python.write(self._run.folder / "python", named) if named else sys.executable
         with theirs, open(self._run.log, "ab") as log:
             # A session of its own: neither Ctrl-C nor the kill of a process group reaches it.
-            self._keeper = subprocess.Popen(
-                [python, "-P", "-m", "kubette.testing.keeper", self._run.folder, str(theirs.fileno()), str(myself)],
+            self._daemon = subprocess.Popen(
+                [python, "-P", "-m", "kubette.testing.daemon", self._run.folder, str(theirs.fileno()), str(myself)],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -62,8 +62,8 @@ class Orders:
             )
         os.close(myself)
 
-    def start(self, flags: tuple[str, ...]) -> Order:
-        return self._give(self._run.place(next(self._numbers)), do="start", flags=flags)
+    def start(self, config: ClusterConfig) -> Order:
+        return self._give(self._run.place(next(self._numbers)), do="start", settings=config.to_dict())
 
     def fork(self, source: layout.Layout) -> Order:
         return self._give(self._run.place(next(self._numbers)), do="fork", source=source.root.name)
@@ -76,7 +76,7 @@ class Orders:
         try:
             socket.send_fds(self._socket, [json.dumps({**order, "name": place.root.name}).encode()], [theirs])
         except ConnectionError:
-            pass  # who waits for the answer is told that the keeper has ended
+            pass  # who waits for the answer is told that the daemon has ended
         finally:
             os.close(theirs)
         return Order(place, answer_fd, self._run)
@@ -85,7 +85,7 @@ class Orders:
         """Returns when nothing of the run is left."""
         self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
-        self._keeper.wait()
+        self._daemon.wait()
         os.close(self._lock)
         if self._run.folder.exists():
             raise ClusterError("\n  ".join(["clusters of this run are left, for the next run to remove", *tail(self._run.log)]))

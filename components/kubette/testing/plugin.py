@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 if TYPE_CHECKING:
+    from kubette.library.programs import Kubectl, Program
     from kubette.testing.clusters import Clusters
-    from kubette.testing.programs import Kubectl
     from kubette.tools.chaos.api import Chaos
 
 
@@ -33,10 +33,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture(scope="session")
 def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
-    """Call it for a fresh cluster, with the flags of `kubette up`: kubette_cluster(control_planes=3, workers=1).
+    """Call it for a fresh cluster, with the fields of ClusterConfig: kubette_cluster(control_planes=3, workers=1).
 
     The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all who ask there share one.
     """
+    from kubette.stdx import linux_only
+
+    if not linux_only.is_linux():
+        pytest.fail(linux_only.explanation(), pytrace=False)
     from kubette.testing.clusters import Clusters
 
     boots_ahead = pytestconfig.getini("kubette_boot_ahead") and not hasattr(pytestconfig, "workerinput")
@@ -54,10 +58,16 @@ def kubectl(kubette_cluster: Clusters) -> Kubectl:
 
 
 @pytest.fixture
+def helm(kubette_cluster: Clusters) -> Program:
+    """The helm on your PATH, for the test's cluster: helm("install", "web", "./chart") returns its output."""
+    return kubette_cluster.following(lambda cluster: cluster.helm)
+
+
+@pytest.fixture
 def chaos(kubette_cluster: Clusters) -> Iterator[Chaos]:
     """Faults in the test's cluster: with chaos.kill("etcd", leader=True): ... What is left in force is healed when the test ends."""
-    with kubette_cluster.faults() as door:
-        yield door
+    with kubette_cluster.faults() as faults:
+        yield faults
 
 
 @pytest.fixture

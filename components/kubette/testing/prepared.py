@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import kubette
-from kubette.cli import down
+from kubette.cluster import lifecycle
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -46,7 +46,7 @@ def discard(state: layout.Layout) -> None:
     """From the first step on it is no state any more."""
     state.cluster_file.unlink(missing_ok=True)
     if state.root.exists():
-        down.remove_tree(state)
+        lifecycle.remove_tree(state)
 
 
 def _source_digest() -> str:

@@ -1,4 +1,4 @@
-"""A run is one pytest process that uses clusters. It has a folder in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its keeper lives, and its clusters bear its name."""
+"""A run is one pytest process that uses clusters. It has a folder in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its name."""
 
 import contextlib
 import fcntl
@@ -23,7 +23,7 @@ class Run:
 
     @property
     def log(self) -> Path:
-        """What its keeper has to say."""
+        """What its daemon has to say."""
         return self.folder / "keeper.log"
 
     def place(self, number: int) -> layout.Layout:
@@ -65,7 +65,7 @@ def begin(home: Path) -> tuple[Run, int]:
 
 
 def abandoned(home: Path) -> list[tuple[Run, int]]:
-    """Those whose keeper was killed too, or lost power; each with its lock, which is the caller's now."""
+    """Those whose daemon was killed too, or lost power; each with its lock, which is the caller's now."""
     found = []
     with locked(home / FOLDER / "runs"):
         for folder in (home / FOLDER / "runs").iterdir():

@@ -1,8 +1,11 @@
-"""Pure: the keywords of `kubette_cluster` are the flags of `kubette up`."""
+"""Turns the keywords of `kubette_cluster` into a `ClusterConfig`."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
-from kubette.testing.errors import ClusterError
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError, ConfigError
+from kubette.component_base.flags import parse_bool
+from kubette.machines import spec
 
 DEFAULTS = {"workers": 0}  # one machine is the quickest to boot, and runs pods too
 _REFUSED = {
@@ -11,12 +14,43 @@ _REFUSED = {
     "retain": "nothing of a test is left behind",
     "machines_only": "a test gets a cluster that is ready",
 }
+_RENAMED = {"way_out": "egress"}
+# A keyword also accepts the text of its flag, such as a value from an environment variable.
+_PARSERS: dict[str, Callable[[str], object]] = {
+    "control_planes": int,
+    "workers": int,
+    "hollow_nodes": int,
+    "offline": parse_bool,
+    "host_ports": spec.parse_host_ports,
+}
+
+
+def config(keywords: Mapping[str, object], base: ClusterConfig | None = None) -> ClusterConfig:
+    """Return the configuration that a test asks for. Keywords override `base`."""
+    settings: dict[str, object] = dict(DEFAULTS) if base is None else base.to_dict()
+    for keyword, value in keywords.items():
+        settings[_RENAMED.get(keyword, keyword)] = _parsed(keyword, value)
+    _check_allowed(settings)
+    return ClusterConfig.from_dict(settings)
+
+
+def _parsed(keyword: str, value: object) -> object:
+    if keyword not in _PARSERS or value is None:
+        return value
+    try:
+        return _PARSERS[keyword](_text(value))
+    except ValueError as error:
+        raise ConfigError(f"invalid value {value!r} for {keyword}: {error}") from None
+
+
+def _check_allowed(keywords: Mapping[str, object]) -> None:
+    for keyword in keywords.keys() & _REFUSED.keys():
+        raise ClusterError(f"kubette_cluster takes no {keyword}: {_REFUSED[keyword]}")
 
 
 def flags(keywords: Mapping[str, object]) -> tuple[str, ...]:
-    """In one order, so that equal wishes are equal."""
-    for keyword in keywords.keys() & _REFUSED.keys():
-        raise ClusterError(f"kubette_cluster takes no {keyword}: {_REFUSED[keyword]}")
+    """Return the flags of `kubette up` that ask for the same cluster."""
+    _check_allowed(keywords)
     return tuple(f"--{keyword.replace('_', '-')}={_text(value)}" for keyword, value in sorted({**DEFAULTS, **keywords}.items()))
 
 

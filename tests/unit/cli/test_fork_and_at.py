@@ -20,7 +20,7 @@ def original(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
     """A stopped cluster."""
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
-    monkeypatch.setattr("kubette.cli.up.interrupt_on_signals", lambda: None)
+    monkeypatch.setattr("kubette.cluster.lifecycle.interrupt_on_signals", lambda: None)
     place = layout.of("kubette")
     (place.machine_root("controlplane") / "etc").mkdir(parents=True)
     (place.machine_root("controlplane") / "etc/machine-id").write_text("first\n")

@@ -11,11 +11,13 @@ from typing import Any
 
 import pytest
 
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError
+from kubette.library import api
+from kubette.library.events import Events
 from kubette.machines import spec
 from kubette.stdx import descriptors
-from kubette.testing import api, prepared, runs, shape
-from kubette.testing.errors import ClusterError
-from kubette.testing.events import Events
+from kubette.testing import prepared, runs, shape
 
 # Clusters that are names only; what is done to them is written down.
 STAGE = """
@@ -142,13 +144,24 @@ def test_where_the_kernel_forbids_machines_one_line_says_why(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_a_started_program_and_its_children_end_with_a_process_that_is_killed(tmp_path: Path) -> None:
-    script = "import sys, pathlib; from kubette.testing.programs import Started as S; s = S(['sh', '-c', 'sleep 600 & echo $! > $0; wait', sys.argv[1]], {}, pathlib.Path('/dev/null')); input()"
+    script = "import sys, pathlib; from kubette.library.programs import Started as S; s = S(['sh', '-c', 'sleep 600 & echo $! > $0; wait', sys.argv[1]], {}, pathlib.Path('/dev/null')); input()"
     os.mkfifo(tmp_path / "pid")
     with subprocess.Popen([sys.executable, "-c", script, tmp_path / "pid"], stdin=subprocess.PIPE) as owner:
         ended = descriptors.pidfd_open(int((tmp_path / "pid").read_text()))
         owner.kill()
     assert select.select([ended], [], [], 60)[0]
     os.close(ended)
+
+
+def test_keywords_are_a_configuration_and_may_be_the_text_of_their_flags() -> None:
+    expected = ClusterConfig(workers=0, control_planes=3, offline=False, egress="relay", host_ports=(1, 2))
+    assert shape.config({"control_planes": 3, "offline": False, "egress": "relay", "host_ports": [2, 1]}) == expected
+    assert shape.config({"control_planes": "3", "offline": "false", "way_out": "relay", "host_ports": "1,2"}) == expected
+    assert shape.config({"host_ports": 80}, ClusterConfig(workers=2)) == ClusterConfig(workers=2, host_ports=[80])
+    with pytest.raises(ClusterError, match='unknown setting "wokers"'):
+        shape.config({"wokers": 1})
+    with pytest.raises(ClusterError, match="takes no name"):
+        shape.config({}, ClusterConfig(name="mine"))
 
 
 def test_keywords_are_flags() -> None:
@@ -189,7 +202,7 @@ class Scripted:
 
 
 def test_a_watch_goes_on_where_it_was_cut_and_makes_up_for_what_is_gone(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kubette.testing.events.PAUSE_S", 0)
+    monkeypatch.setattr("kubette.library.events.PAUSE_S", 0)
     lines = [("ADDED", thing("b", 2)), ("BOOKMARK", thing("", 3)), b'{"type": "MOD', ("ERROR", {"kind": "Status", "code": 410})]
     server: Any = Scripted([(1, [thing("a", 1)]), (9, [thing("b", 5), thing("c", 6)])], lines)
     with Events(server, "/things", {}) as events:

@@ -163,9 +163,9 @@ def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Pat
 def carried_out(lines: Sequence[Line]) -> tuple[int, str]:
     """In a process of its own, as on a machine. The program `count` fails when it has arguments."""
     code = f"""import sys
-from kubette.cli.calls import Programs
-from kubette.cli.snapshots import script
-from kubette.cli.snapshots.lines import *
+from kubette.cluster.access.calls import Programs
+from kubette.tools.snapshots import script
+from kubette.tools.snapshots.lines import *
 sys.exit(script.carry_out({lines!r}, Programs({{"count": "builtins:len"}})))"""
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
     return done.returncode, done.stdout + done.stderr

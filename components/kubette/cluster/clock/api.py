@@ -1,4 +1,4 @@
-"""A cluster's clock from Python: `ClusterClock(layout.of("kubette")).step(300)`. It may be set whether the cluster runs or not."""
+"""Reads and sets a cluster's clock, whether the cluster is running or not."""
 
 import contextlib
 import math
@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from kubette.cluster.clock import rotations
 from kubette.cluster.clock.spans import YEAR_S
 from kubette.cluster.errors import CommandError
-from kubette.machines import clocks, layout
+from kubette.machines import clocks, layout, spec
+from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import Setting
 
@@ -16,36 +17,47 @@ SKEW_S_MAX = 30 * YEAR_S  # and begin in 1970
 SPEED_MAX = 1000.0
 
 
-class ClusterClock:
-    """Every method raises CommandError for what cannot be done, and SpecError for a cluster that is not there."""
+class Clock:
+    """The clock of one cluster. Use `Cluster.clock`, or `Clock("NAME")` with the cluster's name.
 
-    def __init__(self, place: layout.Layout) -> None:
+    It works whether the cluster is running or not, and only moves forward. An invalid value raises `ClusterError`.
+    """
+
+    def __init__(self, place: layout.Layout | str = DEFAULT_NAME) -> None:
+        if isinstance(place, str):
+            spec.check_name(place)
+            place = layout.of(place)
         self._place = place
         self.machines = [machine.name for machine in place.load().machines]
 
     def now(self, machine: str = "") -> float:
-        """The Unix time of the cluster, or as one machine has it."""
+        """Return the cluster's Unix time, or that of one machine."""
         return self.setting(machine).wall_at(SYSTEM_CLOCK.host_wall())
 
     def offset(self, machine: str = "") -> float:
-        """By how many seconds that is ahead of the host's."""
+        """Return how many seconds the cluster, or one machine, is ahead of the host."""
         setting = self.setting(machine)
         return setting.lead_s + setting.skew_s
 
     def setting(self, machine: str = "") -> Setting:
-        """Lead, speed, skew and drift at this moment."""
+        """Return the current lead, speed, skew and drift of the cluster, or of one machine."""
         if machine:
             self._check(machine)
         return clocks.read(self._place, machine).at(SYSTEM_CLOCK.host_wall())
 
     def check_step(self, seconds: float) -> None:
+        """Raise `ClusterError` if `step` would refuse this many seconds."""
         if not seconds > 0:
             raise CommandError("cannot step the clock: a cluster's time only goes forward")
         if self.offset() + seconds > LEAD_S_MAX:
             raise CommandError(f"cannot step the clock: it may be at most {LEAD_S_MAX / YEAR_S:.0f} years ahead of the host's")
 
     def step(self, seconds: float) -> list[str]:
-        """Let time pass at once. A long step halts where kubelets renew their certificates; answers the machines whose kubelet did not."""
+        """Advance the clock by this many seconds at once.
+
+        A long step pauses wherever kubelets need to renew their certificates. The result lists the machines whose
+        kubelet failed to do so.
+        """
         self.check_step(seconds)
         failed: list[str] = []
         while due := rotations.next_due(self._place, self.now() + seconds, self.now(), but=failed):
@@ -57,16 +69,16 @@ class ClusterClock:
         return failed
 
     def set_speed(self, speed: float) -> None:
-        """Let `speed` seconds pass in each of the host's."""
+        """Let `speed` seconds pass in each real second, from 1 to 1000."""
         if not 1 <= speed <= SPEED_MAX:
             raise CommandError(f"cannot set the speed {speed:g}: it must be from 1 to {SPEED_MAX:.0f}")
         with self._changing():
             clocks.set_speed(self._place, speed)
 
     def skew(self, machine: str, seconds: float = 0.0, drift: float = 0.0) -> None:
-        """Make one machine's time of day wrong by `seconds` against the cluster's, and by `drift` more each second; with neither it is right again.
+        """Make one machine's time of day wrong by `seconds`, and by `drift` more each second.
 
-        As with a real clock that is set, nothing that measures a duration notices it.
+        With neither, its time is right again. As on a real machine, measured durations are not affected.
         """
         self._check(machine)
         if not abs(seconds) <= SKEW_S_MAX:
@@ -92,3 +104,6 @@ class ClusterClock:
                 yield
         except OSError as error:
             raise CommandError(f"cannot set the clock: {error}") from error
+
+
+ClusterClock = Clock  # the former name

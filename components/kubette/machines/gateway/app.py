@@ -111,7 +111,7 @@ class Gateway:
         self._nodes = _Mirror(lambda: self._wake.set())
         self._services = _Mirror(lambda: self._wake.set())
         self._turn = 0
-        self._way_out: dict[str, str] = {}
+        self._egress: dict[str, str] = {}
 
     async def serve(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -126,7 +126,7 @@ class Gateway:
             self._policy_refusal = await self._loop.run_in_executor(self._switch_side, nftables.refusal)
             reader, self._writer = await asyncio.open_connection(sock=self._channel, limit=CONTROL_BYTES_MAX)
             scope.start(self._listen_to_supervisor(reader, stop), "supervisor")
-            self._open_way_out()
+            self._open_egress()
             scope.start(self._balancer.check_for_ever(), "health")
             scope.start(self._follow_api(), "api")
             scope.start(self._watch_admin_file(), "admin")
@@ -135,9 +135,9 @@ class Gateway:
             for forwarder in [*self._forwarders, *self._ports.values()]:
                 await forwarder.close()
 
-    def _open_way_out(self) -> None:
+    def _open_egress(self) -> None:
         def changed(state: dict[str, str]) -> None:
-            self._way_out = state
+            self._egress = state
             self._report()
 
         host = sockets.Host(self._host_side)
@@ -145,7 +145,7 @@ class Gateway:
         for port in self._cluster.host_ports:
             self._scope.start(host_ports.serve(port, host), f"host port {port}")
         if not self._cluster.offline:
-            self._scope.start(backends.keep_open(self._cluster.way_out, self._cluster.pod_network, host, changed), "way out")
+            self._scope.start(backends.keep_open(self._cluster.egress, self._cluster.pod_network, host, changed), "egress")
 
     # The API
 
@@ -284,7 +284,7 @@ class Gateway:
         status = {
             "routes": dict(sorted(self._routes.items())),
             "nodePorts": [{"port": p.port, "protocol": p.protocol} for p in sorted(self._ports)],
-            "wayOut": self._way_out,
+            "wayOut": self._egress,
             "policyRefusal": self._policy_refusal,
             "failedNodePorts": [{"port": p.port, "protocol": p.protocol, "error": text} for p, text in sorted(self._failed_ports.items())],
         }

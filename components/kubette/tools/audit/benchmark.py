@@ -208,7 +208,7 @@ _NODES = (
     Check(
         "4.2.14",
         "Containers get a seccomp filter unasked",
-        told(KUBELET, switch("seccomp-default", True, default=False), judgement="kubette's own runtime has no seccomp, whatever is set here"),
+        told(KUBELET, switch("seccomp-default", True, default=False), judgement="it is off in Kubernetes too, and may break workloads"),
     ),
     Check(
         "4.3.1", "Metrics are on loopback alone", told(PROXY, matching("metrics-bind-address", rf"|\[?({_LOOPBACK})\]?(:\d+)?", "127.0.0.1:10249"))

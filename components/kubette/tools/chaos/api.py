@@ -1,12 +1,4 @@
-"""Faults from Python, with the words of `kubette chaos`.
-
-    chaos = Chaos(layout.of("kubette"))
-    with chaos.kill("etcd", leader=True) as fault:      # it has hit, or ChaosError is raised
-        print(fault.machine, fault.proof)
-    # it is healed, and the cluster's components serve again
-
-Times are seconds or texts like "500ms", shares are numbers up to 1 or texts like "30%", sizes are bytes or texts like "64Mi". `for_` heals a fault after that time.
-"""
+"""Fault injection from Python. Each method sends the words of `kubette chaos` to the cluster's chaos daemon."""
 
 import json
 import socket
@@ -17,7 +9,8 @@ from typing import Any, Self
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
-from kubette.machines import layout
+from kubette.machines import layout, spec
+from kubette.machines.spec import DEFAULT_NAME
 from kubette.tools.chaos import names, targets
 from kubette.tools.chaos.names import ChaosError
 
@@ -26,11 +19,15 @@ __all__ = ["Chaos", "ChaosError", "Fault"]
 Machines = str | Iterable[str]  # "cp1", "cp2,cp3", ["node01", "node02"]
 Amount = float | str | None
 START_TIMEOUT_S = 60.0
-ANSWER_TIMEOUT_S = 600.0  # the keeper's own limits are lower
+ANSWER_TIMEOUT_S = 600.0  # the daemon's own limits are lower
 
 
 class Fault:
-    """A fault that has hit, as its line of the journal tells it. Leaving its block heals it."""
+    """A fault that has hit. As a context manager, it is healed at the end of the block.
+
+    `id` is its number, `time` the Unix time of the hit, `machines` and `component` say what it hit, and `proof`
+    says how the hit was verified. `record` is its line in the fault journal.
+    """
 
     def __init__(self, chaos: "Chaos", record: Record) -> None:
         self._chaos, self.record = chaos, record
@@ -42,10 +39,11 @@ class Fault:
 
     @property
     def machine(self) -> str:
-        """The first, and mostly the only one."""
+        """The first of `machines`, which is usually the only one."""
         return self.machines[0] if self.machines else ""
 
     def heal(self) -> None:
+        """Undo the fault, as `Chaos.heal` does."""
         self._chaos.heal([self.id])
 
     def __enter__(self) -> Self:
@@ -59,9 +57,19 @@ class Fault:
 
 
 class Chaos:
-    """The faults of one running cluster. Any thread may use it."""
+    """Injects faults into one running cluster. Use `Cluster.chaos`, or `Chaos("NAME")` with the cluster's name.
 
-    def __init__(self, place: layout.Layout) -> None:
+    A method returns when its fault has hit, and raises `ChaosError` otherwise. Any thread may call it.
+
+    Times are seconds or strings such as `"500ms"`. Shares are numbers up to 1 or strings such as `"30%"`. Sizes are
+    bytes or strings such as `"64Mi"`. Machines are a name, a list of names, or names separated by commas.
+    `for_` heals a fault after that time.
+    """
+
+    def __init__(self, place: layout.Layout | str = DEFAULT_NAME) -> None:
+        if isinstance(place, str):
+            spec.check_name(place)
+            place = layout.of(place)
         self.place = place
 
     def kill(
@@ -75,7 +83,11 @@ class Chaos:
         signal: str | None = None,
         for_: Amount = None,
     ) -> Fault:
-        """`component` is what the command line calls a target: also a program, `pod/NAME`, `machine` or a machine's name."""
+        """Kill a process or cut a machine's power. The fault lasts until the target is back.
+
+        `component` is a component such as `etcd`, another program's name, `pod/NAME` in `namespace`, or a machine.
+        If it runs on several machines, choose with `machine`, `leader` or `all`. `signal` defaults to `KILL`.
+        """
         return self._at("kill", component, machine, _flags(leader=leader, all=all, namespace=namespace, signal=signal, for_=_time(for_)))
 
     def pause(
@@ -88,18 +100,19 @@ class Chaos:
         namespace: str | None = None,
         for_: Amount = None,
     ) -> Fault:
+        """Freeze a process or a machine until the fault is healed. The target is chosen as for `kill`."""
         return self._at("pause", component, machine, _flags(leader=leader, all=all, namespace=namespace, for_=_time(for_)))
 
     def resume(
         self, component: str, *, machine: Machines | None = None, leader: bool = False, all: bool = False, namespace: str | None = None
     ) -> Fault:
-        """Heals the pause, and answers it."""
+        """Heal the pause of a target, and return that fault."""
         return self._at("resume", component, machine, _flags(leader=leader, all=all, namespace=namespace))
 
     def restart(
         self, component: str, *, machine: Machines | None = None, leader: bool = False, all: bool = False, namespace: str | None = None
     ) -> Fault:
-        """Returns when it serves again."""
+        """Restart a process or reboot a machine, and return when it serves again."""
         return self._at("restart", component, machine, _flags(leader=leader, all=all, namespace=namespace))
 
     def limit(
@@ -115,11 +128,18 @@ class Chaos:
         descriptors: int | None = None,
         for_: Amount = None,
     ) -> Fault:
+        """Limit a target to a share of `cpu`, an amount of `memory` or a number of open `descriptors`.
+
+        A target that exceeds the memory limit is killed.
+        """
         limits = _flags(cpu=_share(cpu), memory=memory, descriptors=descriptors, for_=_time(for_))
         return self._at("limit", component, machine, [*_flags(leader=leader, all=all, namespace=namespace), *limits])
 
     def partition(self, a: Machines, b: Machines | None = None, one_way: bool = False, *, for_: Amount = None) -> Fault:
-        """Without `b`, from everybody. `one_way`: only what `a` sends is lost."""
+        """Drop all packets between the machines `a` and `b`, or between `a` and everything else.
+
+        With `one_way`, only the packets that `a` sends are dropped.
+        """
         return self.inject(["partition", *_sides(a, b), *_flags(one_way=one_way, for_=_time(for_))])
 
     def link(
@@ -138,6 +158,10 @@ class Chaos:
         seed: int | None = None,
         for_: Amount = None,
     ) -> Fault:
+        """Degrade the network between `a` and `b`, which are as for `partition`.
+
+        `delay` and `jitter` are times. The other effects are shares of the packets. `seed` makes them repeatable.
+        """
         shares = _flags(loss=_share(loss), reorder=_share(reorder), duplicate=_share(duplicate), corrupt=_share(corrupt), reset=_share(reset))
         return self.inject(
             ["link", *_sides(a, b), *shares, *_flags(delay=_time(delay), jitter=_time(jitter), one_way=one_way, seed=seed, for_=_time(for_))]
@@ -155,72 +179,80 @@ class Chaos:
         seed: int | None = None,
         for_: Amount = None,
     ) -> Fault:
-        """`fault` is one of full, slow, read-only, fsync-fails, flip, cut."""
+        """Make a machine's disk `full`, `slow`, `read-only` or `fsync-fails`, or damage a file with `flip` or `cut`.
+
+        `path` limits the fault to a directory, or names the file. `delay` is for `slow`, `offset` and `seed` are for
+        `flip`, and `bytes` is for `cut`.
+        """
         return self.inject(["disk", machine, fault, *_flags(path=path, delay=_time(delay), offset=offset, bytes=bytes, seed=seed, for_=_time(for_))])
 
     def clock(self, step: Amount = None, *, machine: Machines | None = None, drift: Amount = None, for_: Amount = None) -> Fault:
-        """Steps the time of day of these machines, or of all (`"+1h"`, `-0.3`), or lets it drift."""
+        """Step the time of day of some or all machines by `step`, such as `"+1h"` or `-0.3`, or let it `drift`."""
         words = [word for word in (machine and _joined(machine), _time(step)) if isinstance(word, str)]
         return self.inject(["clock", *words, *_flags(drift=_share(drift), for_=_time(for_))])
 
     def inject(self, words: Sequence[str]) -> Fault:
-        """Any fault, by the words that follow `kubette chaos`."""
+        """Inject any fault, given as the words that follow `kubette chaos`."""
         return Fault(self, self.records_of(words)[0])
 
     def records_of(self, words: Sequence[str]) -> list[Record]:
-        """As `inject`; answers all lines that this adds to the journal."""
+        """Inject a fault as `inject` does, and return all the records that this adds to the fault journal."""
         return list(self._call("Inject", words=list(words)))
 
     def heal(self, ids: Iterable[int] | None = None) -> list[Record]:
-        """These faults, or all; answers the lines of their healing. When none is left it returns once the components that ran before them serve again."""
+        """Heal the faults with these ids, or all faults, and return the records of their healing.
+
+        When no fault is left, this also waits until the components that ran before the faults serve again.
+        """
         if ids is None and not fault_journal.path(self.place).exists() and self.place.is_running():
-            return []  # a cluster that never had a fault gets no keeper
+            return []  # a cluster that never had a fault gets no daemon
         wanted = [record["id"] for record in self.in_force()] if ids is None else list(ids)
         self._call("Heal", ids=wanted)
         # From the journal, for some may have ended by themselves.
         return [record for record in fault_journal.read(self.place) if record["event"] == fault_journal.HEALED and record["id"] in wanted]
 
     def leader(self, component: str = names.ETCD) -> str:
-        """The machine on which etcd, kube-controller-manager or kube-scheduler leads."""
+        """Return the name of the machine on which etcd, kube-controller-manager or kube-scheduler leads."""
         return str(self._call("Leader", component=names.component(component)))
 
     def in_force(self) -> list[Record]:
+        """Return the records of the faults that have not been healed."""
         return fault_journal.in_force(self.place)
 
     def _at(self, verb: str, component: str, machine: Machines | None, flags: list[str]) -> Fault:
         return self.inject([verb, component, *([] if machine is None else [_joined(machine)]), *flags])
 
     def _call(self, method: str, **params: Any) -> Any:
-        with self._connect() or self._start_keeper() as keeper, keeper.makefile("rb") as lines:
+        with self._connect() or self._start_daemon() as daemon, daemon.makefile("rb") as lines:
             try:
-                keeper.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
+                daemon.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
                 answer = json.loads(lines.readline())
             except TimeoutError:
-                raise ChaosError("the keeper of faults does not answer") from None
+                raise ChaosError("the chaos daemon does not answer") from None
             except (OSError, ValueError):
-                raise ChaosError("the keeper of faults went away: the cluster went down, or it was killed") from None
+                raise ChaosError("the chaos daemon went away: the cluster went down, or it was killed") from None
         if "error" in answer:
             raise ChaosError(answer["error"])
         return answer["result"]
 
     def _connect(self) -> socket.socket | None:
-        keeper = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            with layout.in_directory_of(fault_journal.keeper_socket(self.place)) as name:
-                keeper.connect(name)
+            with layout.in_directory_of(fault_journal.daemon_socket(self.place)) as name:
+                daemon.connect(name)
         except OSError:
-            keeper.close()
+            daemon.close()
             return None
-        keeper.settimeout(ANSWER_TIMEOUT_S)
-        return keeper
+        daemon.settimeout(ANSWER_TIMEOUT_S)
+        return daemon
 
-    def _start_keeper(self) -> socket.socket:
+    def _start_daemon(self) -> socket.socket:
         command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(self.place.root)]
         started = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False)
-        keeper = None if started.returncode else targets.wait_for(self._connect, START_TIMEOUT_S)
-        if keeper is None:
-            raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the keeper of faults did not start")
-        return keeper
+        daemon = None if started.returncode else targets.wait_for(self._connect, START_TIMEOUT_S)
+        if daemon is None:
+            raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
+        return daemon
 
 
 def _joined(machines: Machines) -> str:

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from kubette.cluster.clock.api import ClusterClock
+from kubette.cluster.clock.api import Clock
 from kubette.component_base.flags import format_duration
 from kubette.stdx import clock, clock_setting
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -21,7 +21,7 @@ class WrongClock(Fault):
         self.memo["since"] = {}
 
     def _add(self, machine: str, step_s: float, drift: float) -> None:
-        clocks = ClusterClock(self.site.place)
+        clocks = Clock(self.site.place)
         now = clocks.setting(machine)
         skew_s = round(now.skew_s + step_s, 6)
         clocks.skew(machine, 0.0 if drift and abs(skew_s) < RIGHT_WITHIN_S else skew_s, round(now.drift + drift, 9))

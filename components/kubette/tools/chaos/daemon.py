@@ -1,4 +1,4 @@
-"""The keeper of a cluster's faults (`ps` shows `kubette: chaos NAME`): started by the first fault, gone with the cluster.
+"""The daemon that injects a cluster's faults (`ps` shows `kubette: chaos NAME`): started by the first fault, gone with the cluster.
 
 It is inside the cluster's user namespace, where an ordinary user is root of the machines, and outside of every machine: no component knows of faults,
 and none has a switch for them. On its socket a client sends one JSON object `{"method", "params"}` and reads `{"result"}` or `{"error"}`.
@@ -56,7 +56,7 @@ class InForce:
     healing: threading.Lock  # its time may be up just when somebody heals it
 
 
-class Keeper:
+class Daemon:
     """Each client has a thread, and so has each fault."""
 
     def __init__(self, place: layout.Layout, supervisor_pid: int) -> None:
@@ -80,7 +80,7 @@ class Keeper:
                 answer = {"error": _cause(error)}
             except Exception as error:
                 traceback.print_exception(error)
-                answer = {"error": f"the keeper of faults failed: {error!r}; see {log_of(self._site.place)}"}
+                answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.place)}"}
             try:
                 connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
             except OSError:  # Ctrl-C: nobody knows of the fault, so nobody would heal it
@@ -208,13 +208,13 @@ class Keeper:
                 fault_journal.append(self._site.place, held.record)
 
     def heal_leftovers(self) -> None:
-        """Of a keeper that was killed."""
+        """Of a daemon that was killed."""
         for record in reversed(fault_journal.in_force(self._site.place)):
             fault = self._make(request.parse(shlex.split(record["command"])[2:]))
             fault.machines, fault.peers, fault.component, fault.memo = record["machines"], record["peers"], record["component"], record["memo"]
             self._in_force[record["id"]] = held = InForce(fault, record, threading.Lock())
             with contextlib.suppress(*_TOLD):
-                self._undo(held, "its keeper was killed")
+                self._undo(held, "its daemon was killed")
 
     def close(self) -> None:
         """Wrong clocks and damaged files would outlast the power. The other faults are gone with it, and there is nobody to ask."""
@@ -236,12 +236,12 @@ def log_of(place: layout.Layout) -> Path:
 
 
 def main(place: layout.Layout) -> int:
-    """Ends when the keeper listens, in a process that is nobody's child; or when another one does."""
+    """Ends when the daemon listens, in a process that is nobody's child; or when another one does."""
     with client.Control(place) as control:
         supervisor_pid = control.status()["pid"]
     supervisor = descriptors.pidfd_open(supervisor_pid)
     fault_journal.folder(place).mkdir(mode=0o700, exist_ok=True)
-    lock = os.open(fault_journal.keeper_lock(place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    lock = os.open(fault_journal.daemon_lock(place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -250,8 +250,8 @@ def main(place: layout.Layout) -> int:
         with open(users, "rb") as namespace:
             namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    fault_journal.keeper_socket(place).unlink(missing_ok=True)
-    with layout.in_directory_of(fault_journal.keeper_socket(place)) as name:
+    fault_journal.daemon_socket(place).unlink(missing_ok=True)
+    with layout.in_directory_of(fault_journal.daemon_socket(place)) as name:
         listener.bind(name)
     listener.listen()
     if os.fork():
@@ -259,13 +259,15 @@ def main(place: layout.Layout) -> int:
     os.chdir("/")
     machine.redirect_output(machine.open_log(log_of(place)))
     process_title.set_command_line([f"kubette: chaos {place.root.name}"], os.environ, "kubette")
-    keeper = Keeper(place, supervisor_pid)
-    keeper.heal_leftovers()
+    daemon = Daemon(place, supervisor_pid)
+    daemon.heal_leftovers()
     while supervisor not in select.select([supervisor, listener.fileno()], [], [])[0]:
-        threading.Thread(target=keeper.answer, args=(listener.accept()[0],), daemon=True).start()
-    keeper.close()
+        threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
+    daemon.close()
     os._exit(0)  # without waiting for threads that wait for the cluster
 
+
+Keeper = Daemon  # the former name
 
 if __name__ == "__main__":
     try:

@@ -13,7 +13,7 @@ COMPONENTS = ("containerd", "kubelet", ETCD, API_SERVER, *ELECTED, "kube-proxy",
 
 
 class ChaosError(CommandError):
-    """A fault makes no sense, did not hit, or could not be healed; the text is for the user."""
+    """A fault is invalid, did not hit, or could not be healed."""
 
 
 def component(word: str) -> str:

@@ -1,4 +1,4 @@
-"""Pure: a fault as a command line asks for it. The Python door and plans say the same words, so all three are checked here, once."""
+"""Pure: a fault as a command line asks for it. The Python API and plans say the same words, so all three are checked here, once."""
 
 import dataclasses
 import math
@@ -9,10 +9,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import quantity
-from kubette.cli import common_flags
 from kubette.cluster.clock import spans
 from kubette.component_base import config_shape
 from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base.flags import Options as BaseOptions
+from kubette.machines.spec import DEFAULT_NAME
 from kubette.tools.chaos import names
 
 EFFECTS = ("loss", "delay", "jitter", "reorder", "duplicate", "corrupt", "reset")
@@ -86,6 +87,36 @@ class Request:
     seed: int | None = None
 
 
+class Options(BaseOptions):
+    """The flags that are read by name. The others are copied into the `Request` fields of the same names."""
+
+    verb: str
+    words: tuple[str, ...]
+    name: str
+    output: str
+    seed: int | None
+    machine: list[str]
+    leader: bool
+    all: bool
+    path: str
+    drift: float
+    cpu: float
+    faults: list[str]
+    lose_quorum: bool
+    dry_run: bool
+
+    @property
+    def for_s(self) -> float:
+        """The value of `--for`, whose name is a keyword of Python."""
+        return float(getattr(self, "for"))
+
+    def arguments(self, usage: str, minimum: int, maximum: int) -> list[str]:
+        """Return the arguments after the verb. `usage` is shown when there are too few or too many."""
+        if not minimum <= len(self.args) <= maximum:
+            raise FlagError(f"expected '{usage}', got {len(self.args)} arguments")
+        return self.args
+
+
 def usage(verb: str) -> str:
     return f"kubette chaos {verb} {VERBS[verb][0]}".strip()
 
@@ -99,7 +130,8 @@ def flags() -> FlagSet:
         "A TARGET is a component (etcd, kubelet, ...), any other program, pod/NAME, pid/NUMBER, a machine, or the gateway.",
         "MACHINES are names with commas between them; cp1 is the first control plane, w1 the first worker.",
     ]
-    made = common_flags.flag_set("chaos", "\n".join(lines), positional=True)
+    made = FlagSet("kubette chaos", "\n".join(lines), positional=True, options_type=Options)
+    made.string("name", DEFAULT_NAME, "The cluster's name.")
     made.string("output", "", "Output format: json.", shorthand="o")
     made.custom("for", 0.0, _positive_duration, "Heal the fault after this time; of a storm: how long it lasts (1m unless told).", "duration")
     made.custom("seed", None, _natural, "The same seed makes the same choices.", "uint")
@@ -129,11 +161,11 @@ def flags() -> FlagSet:
     return made
 
 
-def parse_options(words: Sequence[str]) -> Any:
+def parse_options(words: Sequence[str]) -> Options:
     """The flags, with `verb`, its `args` and all `words`. Raises FlagError."""
     # `-1h` is an argument of clock, not a flag.
     steps = [word for word in words if "clock" in words and re.fullmatch(r"-[0-9.][^%]*", word)]
-    options = flags().parse([word for word in words if word not in steps])
+    options = flags().parse_as(Options, [word for word in words if word not in steps])
     if not options.args:
         raise FlagError(f"expected 'kubette chaos {'|'.join(VERBS)}'")
     options.verb, options.args = options.args[0], options.args[1:] + steps
@@ -151,13 +183,13 @@ def parse(words: Sequence[str]) -> Request:
     options = parse_options(words)
     if options.verb not in FAULTS:
         raise FlagError(f'"{options.verb}" is no fault: there are {", ".join(FAULTS)}')
-    given = {field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if hasattr(options, field.name)}
+    given = {field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if field.name in vars(options)}
     read = {"partition": _sides, "link": _sides, "disk": _disk, "clock": _clock}.get(options.verb, _target)
     needed = {"link": EFFECTS, "limit": LIMITS}.get(options.verb)
     arguments = read(options)
     if needed and not any(given[name] for name in needed):
         raise FlagError(f"{options.verb} needs at least one of {', '.join(f'--{name}' for name in needed)}")
-    return Request(**given, **arguments, for_s=getattr(options, "for"))
+    return Request(**given, **arguments, for_s=options.for_s)
 
 
 def _of_the_fault(words: Sequence[str]) -> tuple[str, ...]:
@@ -167,13 +199,13 @@ def _of_the_fault(words: Sequence[str]) -> tuple[str, ...]:
     return tuple(word for before, word in pairs if before not in apart and word not in apart and not word.startswith(("--name=", "--output=", "-o")))
 
 
-def _only(options: Any, meaningful: Sequence[str], to: str) -> None:
+def _only(options: Options, meaningful: Sequence[str], to: str) -> None:
     if idle := sorted(options.changed - {"name", "output", *meaningful}):
         raise FlagError(f"--{idle[0]} has no meaning for {to}")
 
 
-def _target(options: Any) -> dict[str, Any]:
-    target, *rest = common_flags.arguments(options, usage(options.verb), 1, 2)
+def _target(options: Options) -> dict[str, Any]:
+    target, *rest = options.arguments(usage(options.verb), 1, 2)
     machines = _list([*rest, *options.machine])
     if bool(machines) + options.leader + options.all > 1:
         raise FlagError("machines, --leader and --all exclude each other")
@@ -187,15 +219,15 @@ def _target(options: Any) -> dict[str, Any]:
     return {"target": target, "machines": machines}
 
 
-def _sides(options: Any) -> dict[str, Any]:
+def _sides(options: Options) -> dict[str, Any]:
     left, slash, right = " ".join(options.args).partition("/")
     if not _list([left]) or "/" in right or (slash and not _list([right])) or re.search(r"[^,\s]\s+[^,\s]", f"{left},{right}"):
         raise FlagError(f"expected '{usage(options.verb)}', as in: kubette chaos {options.verb} cp1 / cp2,cp3")
     return {"machines": _list([left]), "peers": _list([right])}
 
 
-def _disk(options: Any) -> dict[str, Any]:
-    machine, mode = common_flags.arguments(options, usage("disk"), 2, 2)
+def _disk(options: Options) -> dict[str, Any]:
+    machine, mode = options.arguments(usage("disk"), 2, 2)
     if mode not in DISK_MODES:
         raise FlagError(f'unknown fault "{mode}" of a disk: there are {", ".join(DISK_MODES)}')
     _only(options, (*DISK_MODES[mode], "for"), mode)
@@ -204,8 +236,8 @@ def _disk(options: Any) -> dict[str, Any]:
     return {"machines": (machine,), "mode": mode}
 
 
-def _clock(options: Any) -> dict[str, Any]:
-    words = common_flags.arguments(options, usage("clock"), 0, 2)
+def _clock(options: Options) -> dict[str, Any]:
+    words = options.arguments(usage("clock"), 0, 2)
     steps = [word for word in words if re.match(r"[-+0-9.]", word)]
     try:
         step_s = spans.parse(steps[0]) if steps else 0.0

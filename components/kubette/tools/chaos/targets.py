@@ -5,18 +5,18 @@ import contextlib
 import os
 import re
 import signal
-import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from kubette.cluster.access.polling import POLL_S_MAX as POLL_S_MAX
+from kubette.cluster.access.polling import POLL_S_MIN as POLL_S_MIN
+from kubette.cluster.access.polling import wait_for as wait_for
 from kubette.machines import client, layout, namespaces, processes, spec
-from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names, sides
 
 T = TypeVar("T")
-POLL_S_MIN, POLL_S_MAX = 0.005, 0.2
 # The kubelet gives every container a file for its last words, under either runtime.
 _TERMINATION_LOG = re.compile(r"^\S+ \S+ \S+ \S*/pods/([\w-]+)/containers/([^/\s]+)/", re.MULTILINE)
 
@@ -99,15 +99,6 @@ def topmost(found: Iterable[Process]) -> list[Process]:
     among = list(found)
     pids = {each.pid for each in among}
     return [each for each in among if each.parent not in pids]
-
-
-def wait_for(condition: Callable[[], T], timeout_s: float) -> T:
-    """Its first true answer, or its last. Neither /proc nor a port that is not open yet tells of its changes."""
-    deadline, pause_s = SYSTEM_CLOCK.monotonic() + timeout_s, POLL_S_MIN
-    while not (answer := condition()) and SYSTEM_CLOCK.monotonic() < deadline:
-        time.sleep(pause_s)
-        pause_s = min(pause_s * 1.5, POLL_S_MAX)
-    return answer
 
 
 def network_of(pid: int) -> str:

@@ -7,8 +7,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
+from kubette.machines.spec import DEFAULT_NAME
 
 # No flag, no space and nothing that a shell would read: the line means the same when it is pasted.
 _VALUE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:,-]{0,1000}")
@@ -59,7 +59,7 @@ TABLE = {
 
 def lines(cluster: str, context: str) -> dict[str, str]:
     """For one cluster. `context` is named where the user's kubectl would lead elsewhere."""
-    name_flag = [] if cluster == common_flags.DEFAULT_NAME else [f"--name={cluster}"]
+    name_flag = [] if cluster == DEFAULT_NAME else [f"--name={cluster}"]
     found = {}
     for name, action in TABLE.items():
         program, verb, *rest = action.line.split(" ")

@@ -13,7 +13,7 @@ import orjson
 from kubette.apimachinery import meta
 from kubette.client import resources, rest
 from kubette.client.resources import Resource
-from kubette.cluster.clock.api import ClusterClock
+from kubette.cluster.clock.api import Clock
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import tasks
@@ -74,7 +74,7 @@ class Recorder:
     async def _record(self) -> None:
         records = journey.Records()
         with contextlib.suppress(CommandError, spec.SpecError):  # `kubette clock` says what is wrong with a setting
-            clock = ClusterClock(self._place)
+            clock = Clock(self._place)
             records.clocks = {name: clock.setting(name) for name in ("", *clock.machines)}
 
         def saw(resource: Resource, obj: Object) -> None:

@@ -12,7 +12,7 @@ from aiohttp import web
 from kubette.apimachinery.status import ApiError
 from kubette.client import rest
 from kubette.cluster.access import kubeconfig_file
-from kubette.cluster.clock.api import ClusterClock
+from kubette.cluster.clock.api import Clock
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.tools.lab import library, session
@@ -122,7 +122,7 @@ class Server:
         return page
 
     async def _why(self, request: web.Request) -> web.Response:
-        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=ClusterClock(self._place).now()))
+        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._place).now()))
 
     async def _schema(self, request: web.Request) -> web.Response:
         version = request.match_info["version"]

@@ -13,7 +13,11 @@ SOURCE = Path(kubette.__file__).parent
 @pytest.mark.slow
 def test_no_component_knows_of_faults():
     """What makes them is the command line's, which the layers keep every component from importing."""
-    components = [path for path in SOURCE.rglob("*.py") if path.relative_to(SOURCE).parts[0] not in ("cli", "testing", "library", "tools", "cluster")]
+    components = [
+        path
+        for path in SOURCE.rglob("*.py")
+        if path.relative_to(SOURCE).parts[0] not in ("cli", "testing", "library", "tools", "cluster", "__init__.py")
+    ]
     assert len(components) > 500
     arming = re.compile(r"fail_?point|fault_?point|gofail|tools\.chaos|keeper\.sock", re.IGNORECASE)
     assert [str(path) for path in components if arming.search(path.read_text())] == []

@@ -1,4 +1,5 @@
-"""The way out of a cluster, a part of its gateway: what has no route on the switch becomes ordinary sockets of the host, whose network stays as it is.
+"""A cluster's egress: traffic that has no route on the switch becomes ordinary sockets of the host.
 
-`carriers` finds who does that: pasta, slirp4netns, or our `relay`. Names (`names`) and the host's loopback (`host_ports`) are ours with each of them.
+The host's network is not changed. `backends` chooses between slirp4netns, our `relay` and pasta. With each of them,
+DNS (`names`) and the host's loopback (`host_ports`) are handled here.
 """

@@ -1,4 +1,4 @@
-"""Who carries a cluster's packets to the host's network: the first of slirp4netns, our relay and pasta that works here, and the next when it ends."""
+"""Chooses the backend that forwards egress traffic: the first that works here, and the next when that one exits."""
 
 import asyncio
 import functools
@@ -30,8 +30,8 @@ ARGUMENTS = {
 
 
 async def keep_open(choice: str, pod_network: str, host: sockets.Host, report: Callable[[dict[str, str]], None]) -> None:
-    """For ever. `report` hears of the `carrier`, or of the `error` while there is none."""
-    installed = [name for name in spec.CARRIERS if name not in ARGUMENTS or shutil.which(name)]
+    """Run forever. `report` gets the backend's name under the key `carrier`, or an `error` while none works."""
+    installed = [name for name in spec.EGRESS_BACKENDS if name not in ARGUMENTS or shutil.which(name)]
     failures: dict[str, str] = {}
     while True:
         for name in installed if choice == "auto" else [choice]:
@@ -42,7 +42,7 @@ async def keep_open(choice: str, pod_network: str, host: sockets.Host, report: C
             except OSError as error:
                 before, failures[name] = failures.get(name), error.strerror or str(error)
                 if before != failures[name]:
-                    log.warning("Way out failed", carrier=name, err=failures[name])
+                    log.warning("Egress failed", backend=name, err=failures[name])
         report({"error": "; ".join(f"{name}: {why}" for name, why in failures.items())})
         await asyncio.sleep(RETRY_S)
 

@@ -1,4 +1,4 @@
-"""The way out that needs no program: the switch's own kernel ends TCP and UDP in the name of any address, and the gateway does the same from the host.
+"""The egress backend that needs no program: the switch's own kernel ends TCP and UDP in the name of any address, and the gateway does the same from the host.
 
 The default route is a cable whose other end is on the switch too. What arrives there is taken for local, and given to two listeners (TPROXY).
 The first packet of a connection is held back until the host's own `connect` has ended: a port that is closed, or silent, is so for a pod too.

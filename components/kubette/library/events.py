@@ -1,4 +1,4 @@
-"""A watch for tests: it goes on from where it was when its API server dies, and is read when the test waits for something."""
+"""A blocking watch. It resumes where it was when its API server dies, and is read only while the caller waits."""
 
 import collections
 import json
@@ -7,23 +7,31 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple, Self
 
 from kubette.apimachinery import status
+from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, Object, is_passing
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.testing.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, Object, is_passing
 
 SHOWN_MAX = 10
 
 
 class Event(NamedTuple):
-    type: str  # ADDED, MODIFIED or DELETED
+    """One change. `type` is `ADDED`, `MODIFIED` or `DELETED`, and `object` is the object as a dict."""
+
+    type: str
     object: Object
 
     @property
     def name(self) -> str:
+        """The object's name."""
         return str(self.object["metadata"]["name"])
 
     @property
+    def namespace(self) -> str:
+        """The object's namespace, or an empty string if it is cluster-scoped."""
+        return str(self.object["metadata"].get("namespace", ""))
+
+    @property
     def status(self) -> Object:
-        """Empty while the object has none."""
+        """The object's status, or an empty dict if it has none yet."""
         return self.object.get("status") or {}
 
     def __repr__(self) -> str:
@@ -42,10 +50,13 @@ def differences(before: Mapping[str, Object], after: Mapping[str, Object]) -> li
 
 
 class Events:
-    """What there is when the block is entered comes first, as ADDED; then every change.
+    """A watch from `Cluster.watch`, to be used as a context manager.
 
-    `seen` has the events that were taken so far, `objects` the newest that is known of each object, by uid. When the server no longer has the
-    changes (410), they are made up from a new list, as an informer does, and `relists` counts that.
+    The objects that exist when the block is entered come first, as `ADDED`. Every change follows, even across the
+    death of an API server. If the server no longer has the changes, they are derived from a new list.
+
+    `seen` holds the events read so far, `objects` the latest state of each object by uid, and `relists` counts the
+    new lists.
     """
 
     def __init__(self, api: Api, path: str, selectors: Mapping[str, str]) -> None:
@@ -65,12 +76,12 @@ class Events:
         self._hang_up()
 
     def __iter__(self) -> Iterator[Event]:
-        """Never ends: raises TimeoutError after a minute without an event."""
+        """Yield events forever. A minute without an event raises `TimeoutError`."""
         while True:
             yield self.until(lambda _: True)
 
     def until(self, wanted: Callable[[Event], object], timeout: float = TIMEOUT_S) -> Event:
-        """The next event that is wanted. Raises TimeoutError after so many seconds."""
+        """Return the next event for which `wanted` is true. After `timeout` seconds, raise `TimeoutError`."""
         __tracebackhide__ = True
         deadline = SYSTEM_CLOCK.monotonic() + timeout
         while True:

@@ -1,4 +1,4 @@
-"""The keeper of a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when pytest has ended, however that was.
+"""The daemon that boots a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when pytest has ended, however that was.
 
 It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the second of imports.
 An order is a JSON object with a descriptor, on which one line answers: null, or why it failed.
@@ -19,18 +19,17 @@ from typing import Any
 
 import setproctitle
 
-from kubette.cli import up
-from kubette.cluster.errors import CommandError, PhaseError
-from kubette.component_base.flags import FlagError
-from kubette.machines import client, launch, layout, machine, namespaces, spec, warm
+from kubette.cluster import images, lifecycle
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError, PhaseError
+from kubette.machines import layout, machine, namespaces, warm
 from kubette.testing import booting, prepared, runs
-from kubette.testing.errors import ClusterError
 
 ORDER_BYTES_MAX = 1 << 16
-_EXPLAINED = (ClusterError, CommandError, FlagError, OSError, client.ControlError, launch.LaunchError, spec.SpecError)
+_EXPLAINED = (ClusterError, OSError)
 
 
-class Keeper:
+class Daemon:
     def __init__(self, run: runs.Run) -> None:
         self._run = run
         self._states = prepared.States(run.home / runs.FOLDER / "prepared")
@@ -72,11 +71,13 @@ class Keeper:
         place = layout.of(order["name"])
         try:
             if order["do"] == "start":
-                booting.start(place, order["flags"], self._states)
+                booting.start(place, ClusterConfig.from_dict(order["settings"]), self._states)
             elif order["do"] == "fork":
                 booting.start_copy(layout.of(order["source"]), place)
             else:
                 booting.stop(place)
+                return None
+            images.mark_temporary(place, self._run.folder.name)
         except PhaseError as error:
             return "\n  ".join([str(error), *error.tail])
         except _EXPLAINED as error:
@@ -100,6 +101,9 @@ class Keeper:
                 self._children.discard(child)
 
 
+Keeper = Daemon  # the former name
+
+
 def _remove(run: runs.Run) -> None:
     """What resists stays with the run's folder, for a later run to try again."""
     failures = []
@@ -110,6 +114,8 @@ def _remove(run: runs.Run) -> None:
             failures.append(error)
     if failures:
         raise ExceptionGroup(f"cannot remove the clusters of run {run.folder.name}", failures)
+    # Not earlier, because a later test of the run may use an image that an earlier one has loaded.
+    images.release(run.folder.name)
     shutil.rmtree(run.folder)
 
 
@@ -125,9 +131,9 @@ def main(folder: str, orders_fd: str, pytest_fd: str) -> None:
     # Supervisors are its children then: a runner that kills a whole tree of processes finds them.
     namespaces.adopt_orphans()
     warm.load()
-    up.interrupt_on_signals()
+    lifecycle.interrupt_on_signals()
     with contextlib.suppress(KeyboardInterrupt):
-        Keeper(run).serve(socket.socket(fileno=int(orders_fd)), int(pytest_fd))
+        Daemon(run).serve(socket.socket(fileno=int(orders_fd)), int(pytest_fd))
 
 
 if __name__ == "__main__":

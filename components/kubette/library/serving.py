@@ -1,4 +1,4 @@
-"""When a cluster that has booted is ready for a test. Ready nodes are not enough: what the API says of everything else is still of the time before."""
+"""Waits until a booted cluster is usable. Ready nodes are not enough: the status of all else may predate the boot."""
 
 import datetime
 import math
@@ -7,10 +7,10 @@ from collections.abc import Callable, Collection
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.resources import Resource
+from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
-from kubette.testing.api import Api, Object
-from kubette.testing.errors import ClusterError
-from kubette.testing.events import Events
+from kubette.library.api import Api, Object
+from kubette.library.events import Events
 
 NAMESPACE = "kube-system"
 TIMEOUT_S = 240.0

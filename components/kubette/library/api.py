@@ -1,4 +1,4 @@
-"""The reads that the plugin makes itself. They block: a test may be inside an event loop of its own, and a thread would outlive it."""
+"""Blocking reads of the API. The caller may be inside its own event loop, so they use neither a loop nor a thread."""
 
 import contextlib
 import http.client
@@ -14,8 +14,8 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, rest
 from kubette.client.resources import Resource
 from kubette.client.transport import Transport
+from kubette.cluster.errors import ClusterError
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.testing.errors import ClusterError
 
 Object = dict[str, Any]
 

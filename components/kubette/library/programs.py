@@ -1,4 +1,4 @@
-"""Programs that a test runs on the host, against its cluster."""
+"""Programs that run on the host against a cluster."""
 
 import functools
 import json
@@ -10,48 +10,71 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.component_base import interpreter
-from kubette.testing.errors import ClusterError
 
 Word = str | int | os.PathLike[str]
 
 TIMEOUT_S = 300.0
 GRACE_S = 5.0
-# It stays in the program's process group, and ends that when nobody has the other end of its input any more: pytest has ended, however.
+# It stays in the program's process group, and kills the group when its input closes because this process has ended.
 _WATCHDOG = "trap '' TERM; read _; kill -KILL 0"
 
 
+def host_environment() -> dict[str, str]:
+    """Return this process's environment, with a PATH on which kubectl is found."""
+    directories = os.get_exec_path()
+    if str(_kubectl().parent) not in directories:
+        directories.append(str(_kubectl().parent))
+    return {**os.environ, "PATH": os.pathsep.join(directories)}
+
+
 class Program:
-    """A program that ends by itself."""
+    """A program of the host, set up for a cluster. Get one from `Cluster.helm` or `Cluster.program`."""
 
     def __init__(self, name: str, command: Sequence[Word], variables: Mapping[str, str]) -> None:
         self._name, self._command, self._variables = name, command, variables
 
     def run(self, *args: Word, stdin: str = "", timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
-        """Whatever its exit code. Raises subprocess.TimeoutExpired."""
-        command, environment = [str(word) for word in (*self._command, *args)], {**os.environ, **self._variables}
+        """Run the program and return its exit code and output, even if it fails.
+
+        After `timeout` seconds it is killed and `subprocess.TimeoutExpired` is raised.
+        """
+        command = [str(word) for word in (*self._command, *args)]
         with Group() as group:
-            return subprocess.run(
-                command, input=stdin, capture_output=True, errors="replace", timeout=timeout, env=environment, process_group=group.id, check=False
-            )
+            try:
+                return subprocess.run(
+                    command,
+                    input=stdin,
+                    capture_output=True,
+                    errors="replace",
+                    timeout=timeout,
+                    env={**host_environment(), **self._variables},
+                    process_group=group.id,
+                    check=False,
+                )
+            except FileNotFoundError:
+                raise ClusterError(f"cannot run {self._name}: it is not installed, or not on the PATH") from None
+            except OSError as error:
+                raise ClusterError(f"cannot run {self._name}: {error.strerror}") from None
 
     def __call__(self, *args: Word, stdin: str = "", timeout: float = TIMEOUT_S) -> str:
-        """What it printed. Raises ClusterError when it fails."""
+        """Run the program and return its standard output. An exit code other than 0 raises `ProgramError`."""
         __tracebackhide__ = True
         done = self.run(*args, stdin=stdin, timeout=timeout)
         if done.returncode:
-            raise ClusterError(f"{shlex.join([self._name, *map(str, args)])}: exit code {done.returncode}\n{done.stdout}{done.stderr}".rstrip())
+            raise ProgramError(shlex.join([self._name, *map(str, args)]), done.returncode, done.stdout, done.stderr)
         return done.stdout
 
 
 class Kubectl(Program):
-    """The official one, which comes with kubette."""
+    """The official kubectl, which comes with kubette. It is a `Program` with one more method."""
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         super().__init__("kubectl", [_kubectl()], variables)
 
     def json(self, *args: Word) -> Any:
-        """With `-o json`, parsed."""
+        """Run kubectl with `--output=json` and return the parsed result."""
         __tracebackhide__ = True
         return json.loads(self("--output=json", *args))
 
@@ -62,7 +85,7 @@ def _kubectl() -> Path:
 
 
 class Group:
-    """A process group that does not outlive pytest."""
+    """A process group that does not outlive this process."""
 
     def __init__(self) -> None:
         self._watchdog = subprocess.Popen(["/bin/sh", "-c", _WATCHDOG], stdin=subprocess.PIPE, process_group=0)
@@ -81,7 +104,10 @@ class Group:
 
 
 class Started:
-    """A program that goes on beside the test, as an operator does. What it prints goes to `log`."""
+    """A background program from `Cluster.spawn`. As a context manager, it is stopped at the end of the block.
+
+    `process` is its `subprocess.Popen`, and `log` is the path of the file that receives its output.
+    """
 
     def __init__(self, command: Sequence[Word], variables: Mapping[str, str], log: Path) -> None:
         self.command, self.log = [str(word) for word in command], log
@@ -89,7 +115,12 @@ class Started:
         try:
             with open(log, "ab") as out:
                 self.process = subprocess.Popen(
-                    self.command, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env={**os.environ, **variables}, process_group=self._group.id
+                    self.command,
+                    stdin=subprocess.DEVNULL,
+                    stdout=out,
+                    stderr=out,
+                    env={**host_environment(), **variables},
+                    process_group=self._group.id,
                 )
         except OSError as error:
             self._group.end()
@@ -102,7 +133,7 @@ class Started:
         self.stop()
 
     def stop(self) -> None:
-        """SIGTERM, and SIGKILL five seconds later; its children end with it."""
+        """Send SIGTERM, and SIGKILL after five seconds at most. Its children are killed too."""
         self.process.terminate()
         try:
             self.process.wait(GRACE_S)

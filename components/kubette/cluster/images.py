@@ -1,0 +1,140 @@
+"""Loads images from archives into a cluster, and removes those that were loaded only for temporary clusters.
+
+All clusters share one image store, so a loaded image outlives its cluster. A temporary cluster, such as a test's, has
+an owner. The store lists the images that owners have added, and `release` removes them when their last owner is done.
+The calling process must have a single thread, and stays in the store's user namespace.
+"""
+
+import json
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import IO
+
+from kubette.cluster.access import containerd_import, store_access
+from kubette.machines import image_users, layout
+from kubette.oci import archive, errors, index, reference, store
+from kubette.stdx import files
+
+_OWNER_FILE = "owner"  # in a temporary cluster's directory
+_TEMPORARY_FILE = "temporary.json"  # in the store, guarded by the lock of its index
+
+
+@dataclass(frozen=True, slots=True)
+class Loaded:
+    """The names of an image that was loaded, and warnings about how it was unpacked."""
+
+    names: list[str]
+    warnings: list[str]
+
+
+@dataclass(slots=True)
+class _Temporary:
+    """Who still wants an image, and the ids that its names meant before it was loaded."""
+
+    owners: list[str] = field(default_factory=list)
+    replaced: dict[str, str] = field(default_factory=dict)
+
+
+def load(cluster_dir: layout.Layout, source: Path | IO[bytes], tag: reference.Reference | None = None) -> Iterator[Loaded]:
+    """Put the images of an archive or an OCI directory on all machines, and yield each when it is there."""
+    cluster = cluster_dir.load()
+    with store_access.entered(f"load {source if isinstance(source, Path) else '-'}") as kept:
+        with kept.adding(), archive.opened(source, kept.root) as images:
+            if tag is not None and len({image.configuration.id for image in images}) > 1:
+                raise errors.ImageError(f"--tag names one image, and it holds {len(images)}")
+            for image in images:
+                names = [tag] if tag else image.names
+                if not names:
+                    raise errors.ImageError("the image has no name in it; give it one with --tag NAME:TAG")
+                warnings = []
+                if cluster.has_containerd:
+                    containerd_import.load(cluster_dir, image, names)
+                else:
+                    warnings = _add(kept, cluster_dir, image, names)
+                yield Loaded([str(name) for name in names], warnings)
+        kept.sync()
+
+
+def mark_temporary(cluster_dir: layout.Layout, owner: str) -> None:
+    """Make the images that are loaded into this cluster from now on last only until `release(owner)`."""
+    (cluster_dir.root / _OWNER_FILE).write_text(owner)
+
+
+def release(owner: str) -> None:
+    """Remove the images that were loaded for this owner, unless another owner or a cluster still has them."""
+    if not (layout.image_store() / _TEMPORARY_FILE).exists():
+        return
+    with store_access.entered("remove temporary images") as kept:
+        with kept.editing() as contents:
+            temporary = _read_temporary(kept)
+            held = _held(contents)
+            for image_id, entry in list(temporary.items()):
+                entry.owners = [other for other in entry.owners if other != owner]
+                if not entry.owners and image_id not in held:
+                    _remove(contents, temporary, image_id)
+            _write_temporary(kept, temporary)
+        kept.sweep()
+
+
+def _add(kept: store.Store, cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> list[str]:
+    """Add an image to the store and to the cluster's machines. Return the warnings."""
+    image = kept.unpack(packed.configuration, packed.sources)
+    image.loaded = True
+    keys = [name.key for name in names]
+    keys += [f"{name.repository}@{packed.digest}" for name in names if packed.digest]
+    machines = [user.id for user in image_users.of(cluster_dir)]
+    with kept.editing() as contents:
+        _record_owner(kept, contents, cluster_dir, image.id, keys)
+        contents.add(image, list(dict.fromkeys(keys)), machines)
+    return image.notes
+
+
+def _record_owner(kept: store.Store, contents: index.Index, cluster_dir: layout.Layout, image_id: str, keys: list[str]) -> None:
+    temporary = _read_temporary(kept)
+    owner_file = cluster_dir.root / _OWNER_FILE
+    if not owner_file.exists():
+        temporary.pop(image_id, None)  # The user has loaded it too, so it stays.
+    elif image_id in temporary or image_id not in contents.images:
+        entry = temporary.setdefault(image_id, _Temporary())
+        entry.owners = sorted({*entry.owners, owner_file.read_text()})
+        for key in keys:
+            if contents.names.get(key, image_id) != image_id:
+                entry.replaced.setdefault(key, contents.names[key])
+    _write_temporary(kept, temporary)
+
+
+def _held(contents: index.Index) -> set[str]:
+    """Return the ids of the images that the machines of existing clusters have."""
+    held: set[str] = set()
+    for user in image_users.everywhere(layout.home()):
+        held.update(user.in_use, contents.machines.get(user.id, ()))
+    return held
+
+
+def _remove(contents: index.Index, temporary: dict[str, _Temporary], image_id: str) -> None:
+    """Remove an image, and give its names back to the images that had them before."""
+    replaced = temporary.pop(image_id).replaced
+    for name, earlier_id in replaced.items():
+        if contents.names.get(name) == image_id and earlier_id in contents.images:
+            contents.names[name] = earlier_id
+        for later in temporary.values():
+            if later.replaced.get(name) == image_id:
+                later.replaced[name] = earlier_id
+    contents.remove(image_id)
+
+
+def _read_temporary(kept: store.Store) -> dict[str, _Temporary]:
+    try:
+        document = json.loads((kept.root / _TEMPORARY_FILE).read_text())
+    except (FileNotFoundError, ValueError):  # Without the list the images merely stay until they are pruned.
+        return {}
+    return {image_id: _Temporary(**entry) for image_id, entry in document.items()}
+
+
+def _write_temporary(kept: store.Store, temporary: dict[str, _Temporary]) -> None:
+    path = kept.root / _TEMPORARY_FILE
+    if temporary:
+        files.write_atomic(path, json.dumps({image_id: asdict(entry) for image_id, entry in temporary.items()}))
+    else:
+        path.unlink(missing_ok=True)

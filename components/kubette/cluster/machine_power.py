@@ -1,0 +1,54 @@
+"""The power switch of a machine. It takes away etcd's quorum only when it is forced to."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from kubette.cluster import quorum
+from kubette.cluster.access import on_machines
+from kubette.cluster.errors import CommandError
+from kubette.machines import client, layout, power
+
+
+class Switch(NamedTuple):
+    method: str  # of the supervisor
+    done: str
+
+
+SWITCHES = {
+    "start": Switch("StartMachine", "started"),
+    "stop": Switch("StopMachine", "stopped"),
+    "reboot": Switch("RebootMachine", "rebooted"),
+    "kill": Switch("KillMachine", "killed"),
+    "pause": Switch("PauseMachine", "paused"),
+    "resume": Switch("ResumeMachine", "resumed"),
+}
+LOOK_TIMEOUT_S = 10.0
+SHUTS_DOWN = ("stop", "reboot")  # These wait for the machine's own shutdown.
+_HAS_ETCD = "cat /proc/[0-9]*/comm 2>/dev/null | grep -qx etcd"
+
+
+def switch(
+    cluster_dir: layout.Layout,
+    verb: str,
+    machine: str,
+    timeout_s: float = power.STOP_TIMEOUT_S,
+    force: bool = False,
+) -> None:
+    """Start, stop, reboot, kill, pause or resume a machine. The calling process must have a single thread."""
+    with client.Control(cluster_dir) as control:
+        control.machine(machine)  # It raises for an unknown name.
+        if verb in quorum.TAKES_AWAY and not force:
+            members = [member.name for member in cluster_dir.load().etcd_members]
+            if machine in members and (reason := quorum.refusal(verb, machine, members, _serving(control, members))):
+                raise CommandError(reason)
+        parameters = {"timeout": timeout_s} if verb in SHUTS_DOWN else {}
+        control.call(SWITCHES[verb].method, name=machine, **parameters)
+
+
+def _serving(control: client.Control, machines: Sequence[str]) -> set[str]:
+    """Return those of the machines on which etcd is running."""
+    asked = {}
+    for machine in control.status()["machines"]:
+        if machine["name"] in machines and machine["state"] == "running":
+            asked[machine["name"]] = on_machines.start(machine["pid"], [_HAS_ETCD])
+    return {name for name, started in asked.items() if on_machines.finish(started, LOOK_TIMEOUT_S).code == 0}

@@ -1,0 +1,29 @@
+"""The state of a cluster and its machines, whether it is running or not."""
+
+from typing import Any
+
+from kubette.machines import client, layout, spec
+
+
+def read(cluster_dir: layout.Layout) -> dict[str, Any]:
+    """Return the document that `kubette status -o json` prints."""
+    cluster = cluster_dir.load()
+    if cluster_dir.is_running():
+        with client.Control(cluster_dir) as control:
+            status = {"running": True, **control.status()}
+    else:
+        status = _stopped(cluster)
+    return status | {"offline": cluster.offline, "hostPorts": cluster.host_ports, "runtime": cluster.runtime}
+
+
+def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
+    powered_off = {"state": "off", "pid": 0, "startedAt": 0.0, "reason": ""}
+    machines = [{"name": each.name, "role": each.role, "address": each.address, **powered_off} for each in cluster.machines]
+    return {
+        "running": False,
+        "name": cluster.name,
+        "pid": 0,
+        "apiPort": cluster.api_port,
+        "kubernetesVersion": cluster.kubernetes_version,
+        "machines": machines,
+    }

@@ -1,0 +1,406 @@
+"""`Cluster`, the entry point of the Python API.
+
+The clients of the API and the fault injector are imported on first use, so that opening a cluster stays cheap.
+"""
+
+from __future__ import annotations
+
+import builtins
+import contextlib
+import functools
+import importlib
+import json
+import os
+import secrets
+from collections import ChainMap
+from collections.abc import Mapping, MutableMapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Self, TextIO, Unpack, overload
+
+from kubette.cluster import config as cluster_config
+from kubette.cluster import status
+from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
+from kubette.cluster.errors import ClusterError
+from kubette.machines import layout, spec
+from kubette.machines.spec import DEFAULT_NAME
+
+if TYPE_CHECKING:
+    from kubette.cluster.clock.api import Clock
+    from kubette.library.api import Api, Object
+    from kubette.library.events import Events
+    from kubette.library.machine import Machine
+    from kubette.library.programs import Kubectl, Program, Started, Word
+    from kubette.tools.chaos.api import Chaos
+
+StrPath = str | os.PathLike[str]
+Manifest = StrPath | Mapping[str, Any]
+
+_DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+# Helm prefers these to KUBECONFIG, so the user's values would lead it to another cluster.
+_HELM_OVERRIDES = ("HELM_KUBECONTEXT", "HELM_KUBEAPISERVER", "HELM_KUBETOKEN", "HELM_KUBECAFILE")
+
+
+class Cluster:
+    """A cluster on this computer. Get one from `Cluster.create` or `Cluster.open`.
+
+    All methods block, and may be called from any thread and inside a running event loop.
+    As a context manager, a cluster from `create` or `fork` is deleted at the end of the block. One from `open` stays.
+    """
+
+    def __init__(self, place: layout.Layout, output: TextIO | None = None) -> None:
+        self.place = place
+        self.started: builtins.list[Started] = []
+        self._output = output
+        self._is_owned = False
+        self._closing = contextlib.ExitStack()
+        self._variables = {
+            "KUBECONFIG": str(place.kubeconfig),
+            "KUBETTE_HOME": str(place.root.parent),
+            "KUBECACHEDIR": str(place.root / "kubectl-cache"),
+        }
+
+    def __repr__(self) -> str:
+        return f"<cluster {self.name} at {self.server}>" if self.place.exists() else f"<deleted cluster {self.name}>"
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._is_owned:
+            self.delete()
+        else:
+            self.close()
+
+    @staticmethod
+    def create(
+        config: ClusterConfig | None = None,
+        /,
+        *,
+        home: StrPath | None = None,
+        output: TextIO | None = None,
+        retain: bool = False,
+        **settings: Unpack[Settings],
+    ) -> Cluster:
+        """Create a cluster, and return when its nodes are Ready and its controllers, kube-proxy and DNS work.
+
+        Pass a `ClusterConfig`, its fields as keywords, or both; the keywords win. Without a `name`, the cluster is
+        temporary: it gets a unique name and a free API port, and the images loaded into it are deleted with it.
+        The user's kubeconfig is not changed.
+
+        `home` is the directory of all clusters, by default `$KUBETTE_HOME` or `~/.kubette`. Progress is written to
+        `output`, such as `sys.stderr`. A cluster that fails to start raises `PhaseError`, and is removed unless
+        `retain` is set.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        if config is not None and not isinstance(config, ClusterConfig):
+            raise TypeError(f"expected a ClusterConfig, got {config!r}; pass settings as keywords, as in name=...")
+        values = {**(config.to_dict() if config else {}), **settings}
+        is_temporary = values.get("name") is None
+        wanted = ClusterConfig.from_dict(_with_identity(values))
+        cluster = Cluster(_locate(str(wanted.name), home), output)
+        worker.call(functools.partial(jobs.create, wanted, retain, is_temporary), cluster._home, output)
+        cluster._is_owned = True
+        return cluster
+
+    @staticmethod
+    def open(name: str = DEFAULT_NAME, *, home: StrPath | None = None, output: TextIO | None = None) -> Cluster:
+        """Return an existing cluster, running or stopped, such as one from `kubette up`.
+
+        `home` and `output` are as for `create`. If there is no such cluster, this raises `ClusterError`.
+        """
+        cluster_dir = _locate(name, home)
+        cluster_dir.load()
+        return Cluster(cluster_dir, output)
+
+    @staticmethod
+    def list(*, home: StrPath | None = None) -> builtins.list[Cluster]:
+        """Return all clusters, running or stopped, sorted by name."""
+        files = sorted(_home(home).glob("*/cluster.json"))
+        return [Cluster(layout.Layout(file.parent)) for file in files]
+
+    @overload
+    def start(self, **changes: Unpack[Settings]) -> None: ...
+
+    @overload
+    def start(self, program: Word, /, *args: Word, env: Mapping[str, str] | None = None) -> Started: ...
+
+    def start(self, *command: Word, env: Mapping[str, str] | None = None, **changes: Any) -> Started | None:
+        """Boot a stopped cluster, and return when its nodes are Ready.
+
+        Keywords change those fields of `ClusterConfig` that are not fixed, and the cluster remembers them.
+        With a command as its arguments, this method is another name for `spawn`.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        if command and not changes:
+            return self.spawn(*command, env=env)
+        if command or env is not None:
+            raise TypeError("start() takes either a command or settings of the cluster")
+        worker.call(functools.partial(jobs.start, self.place, changes), self._home, self._output)
+        for client in ("_connection", "api_client"):  # The port and the certificates may be new.
+            vars(self).pop(client, None)
+        return None
+
+    def stop(self) -> None:
+        """Shut all machines down. The data stays, and `start` brings the cluster back."""
+        from kubette.library import jobs, worker
+
+        self.place.load()
+        worker.call(functools.partial(jobs.stop, self.place), self._home)
+
+    def delete(self) -> None:
+        """Cut the power of all machines and remove the cluster's data. Deleting it again does nothing.
+
+        If `kubette up` added a context for it to the user's kubeconfig, that is removed too.
+        """
+        from kubette.library import jobs, worker
+
+        self.close()
+        if self.place.root.exists():
+            worker.call(functools.partial(jobs.delete, self.place), self._home)
+        self._is_owned = False
+
+    def fork(self, name: str | None = None, *, api_port: int | None = None) -> Cluster:
+        """Copy the cluster as it is now, boot the copy beside it, and return the copy when its nodes are Ready.
+
+        Only disks are copied, so to the copy it is as if all machines had lost power.
+        Without a `name` the copy is temporary, as in `create`.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        changes = _with_identity({"name": name, "api_port": api_port})
+        copy = Cluster(_locate(changes["name"], self._home), self._output)
+        worker.call(functools.partial(jobs.fork, self.place, copy.place, changes, name is None), self._home, self._output)
+        copy._is_owned = True
+        return copy
+
+    def close(self) -> None:
+        """Stop the programs from `spawn` and close `api_client`. The cluster keeps running."""
+        self._closing.close()
+
+    @property
+    def name(self) -> str:
+        """The cluster's name, as `--name` takes it."""
+        return self.place.root.name
+
+    @property
+    def config(self) -> ClusterConfig:
+        """The cluster's current settings."""
+        return ClusterConfig.from_dict(cluster_config.stored_settings(self.place.load()))
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the cluster has been started and not stopped. Individual machines may still be off."""
+        return self.place.is_running()
+
+    @property
+    def server(self) -> str:
+        """The URL of the API on the host."""
+        return f"https://127.0.0.1:{self.place.load().api_port}"
+
+    @property
+    def kubeconfig(self) -> Path:
+        """The path of the administrator's kubeconfig. With `machines_only`, it exists only after `kubeadm init`."""
+        from kubette.cluster.access import admin_kubeconfig
+
+        return admin_kubeconfig.of_cluster(self.place, self.place.load())
+
+    @property
+    def env(self) -> MutableMapping[str, str]:
+        """A complete environment for programs that use the cluster: `subprocess.run(..., env=cluster.env)`.
+
+        It is this process's environment with `KUBECONFIG` set, and with kubette's kubectl at the end of `PATH`.
+        Variables that you set in it also apply to `kubectl`, `helm`, `program` and `spawn`.
+        """
+        from kubette.library import programs
+
+        return ChainMap(self._variables, programs.host_environment())
+
+    def status(self) -> dict[str, Any]:
+        """Return the state of the cluster and its machines, which is the JSON output of `kubette status`."""
+        return status.read(self.place)
+
+    @property
+    def machines(self) -> Mapping[str, Machine]:
+        """The machines by name: `controlplane`, `controlplane02`, `node01`, `node02` and so on."""
+        from kubette.library.machine import Machine
+
+        return {machine.name: Machine(self.place, machine) for machine in self.place.load().machines}
+
+    @functools.cached_property
+    def chaos(self) -> Chaos:
+        """Fault injection for this cluster."""
+        from kubette.tools.chaos.api import Chaos
+
+        return Chaos(self.place)
+
+    @functools.cached_property
+    def clock(self) -> Clock:
+        """The cluster's clock, which can be advanced and sped up."""
+        from kubette.cluster.clock.api import Clock
+
+        return Clock(self.place)
+
+    def apply(self, *manifests: Manifest) -> None:
+        """Apply files, directories, YAML strings or dicts, in order, with `kubectl apply`.
+
+        The custom resources that they define are served when this returns.
+        """
+        __tracebackhide__ = True
+        for manifest in manifests:
+            source, text = self._source(manifest)
+            apply = functools.partial(self.kubectl.run, "apply", "--output=name", f"--filename={source}", stdin=text)
+            done = apply()
+            definitions = [line for line in done.stdout.splitlines() if line.startswith("customresourcedefinition.")]
+            for line in definitions:
+                self._wait_established(line.partition("/")[2])
+            if done.returncode and definitions:  # The file may also have objects of the kinds that it defines.
+                done = apply()
+            if done.returncode:
+                raise ClusterError(f"cannot apply {'the manifest' if text else source}: {done.stderr.strip()}")
+
+    def get(self, resource: str, name: str, namespace: str = "default") -> Object:
+        """Return one object as a dict. It is looked up in the `default` namespace unless you name another.
+
+        `resource` is any name that kubectl accepts, such as `pods`, `deploy` or `Widget`. A missing object raises
+        `ApiError`. If the API is unavailable, this retries for a minute and then raises `TimeoutError`.
+        """
+        from kubette.apimachinery.status import ApiError
+
+        found = self._api.resource(resource)
+        try:
+            return self._api.get(found.path(namespace, name))
+        except ApiError as error:
+            if error.code == 404 and found.namespaced:
+                error.add_note(f'get() looked in the namespace "{namespace}" only; namespace=... selects another.')
+            raise
+
+    def watch(self, resource: str, name: str = "", *, namespace: str = "", selector: str = "") -> Events:
+        """Return a context manager that reports the existing objects of a resource, and then every change.
+
+        Unlike `get`, it covers all namespaces unless you name one. `name` limits it to objects with that name, and
+        `selector` is a label selector.
+        """
+        from kubette.library.events import Events
+
+        selectors = {"labelSelector": selector, "fieldSelector": name and f"metadata.name={name}"}
+        return Events(self._api, self._api.resource(resource).path(namespace), selectors)
+
+    def revision(self) -> int:
+        """Return the cluster's current etcd revision. Pass it to `kubette at` to see the API as it was then."""
+        leases = self._api.get("/apis/coordination.k8s.io/v1/leases", {"limit": "1"})
+        return int(leases["metadata"]["resourceVersion"])
+
+    def load(self, archive: StrPath, *, tag: str | None = None) -> builtins.list[str]:
+        """Put the images of a Docker or OCI archive, or of an OCI directory, on all machines. Return their names.
+
+        `tag` replaces the name in the archive.
+        """
+        __tracebackhide__ = True
+        from kubette.library import jobs, worker
+
+        job = functools.partial(jobs.load, self.place, Path(self._path(archive)), tag)
+        return worker.call(job, self._home, self._output)
+
+    @functools.cached_property
+    def kubectl(self) -> Kubectl:
+        """The official kubectl, set up for this cluster: `cluster.kubectl("get", "pods")`."""
+        from kubette.library.programs import Kubectl
+
+        _ = self.kubeconfig  # With `machines_only`, this is what writes the file.
+        return Kubectl(self._variables)
+
+    @functools.cached_property
+    def helm(self) -> Program:
+        """The `helm` on your `PATH`, set up for this cluster: `cluster.helm("install", "web", "./chart")`."""
+        from kubette.library.programs import Program
+
+        return Program("helm", ["helm"], ChainMap(self._variables, dict.fromkeys(_HELM_OVERRIDES, "")))
+
+    def program(self, name: StrPath) -> Program:
+        """Return any program of the host, set up for this cluster: `cluster.program("flux")("check")`."""
+        from kubette.library.programs import Program
+
+        return Program(os.fspath(name), [name], self._variables)
+
+    def spawn(self, *command: Word, env: Mapping[str, str] | None = None) -> Started:
+        """Start a program on the host in the background, set up for this cluster. `env` adds variables.
+
+        It is stopped when the cluster is closed or deleted, or when this process ends.
+        """
+        from kubette.library.programs import Started
+
+        log = self.place.root / "logs" / f"program-{len(self.started) + 1}.log"
+        started = Started(command, {**self._variables, **(env or {})}, log)
+        self.started.append(self._closing.enter_context(started))
+        return started
+
+    @functools.cached_property
+    def api_client(self) -> Any:
+        """An `ApiClient` of the official `kubernetes` package, which you must install yourself."""
+        client = importlib.import_module("kubernetes.client")
+        config = importlib.import_module("kubernetes.config")
+        configuration = client.Configuration()
+        # The client writes the key to a file, and removes that only when its process exits normally.
+        config.load_kube_config(
+            str(self.kubeconfig),
+            client_configuration=configuration,
+            temp_file_path=str(self.place.root),
+        )
+        return self._closing.enter_context(client.ApiClient(configuration))
+
+    @property
+    def _home(self) -> Path:
+        return self.place.root.parent
+
+    @property
+    def _api(self) -> Api:
+        if not self.is_running:
+            raise ClusterError(f'cluster "{self.name}" is not running')
+        return self._connection
+
+    @functools.cached_property
+    def _connection(self) -> Api:
+        from kubette.library.api import Api
+
+        return Api(self.kubeconfig)
+
+    def _wait_established(self, definition: str) -> None:
+        from kubette.apimachinery import meta
+        from kubette.library.events import Events
+
+        with Events(self._api, _DEFINITIONS, {"fieldSelector": f"metadata.name={definition}"}) as events:
+            events.until(lambda event: meta.is_condition_true(event.object, "Established"))
+
+    def _source(self, manifest: Manifest) -> tuple[str, str]:
+        """Return kubectl's `--filename` and its standard input."""
+        if isinstance(manifest, Mapping):
+            return "-", json.dumps(dict(manifest))
+        if isinstance(manifest, str) and "\n" in manifest:
+            return "-", manifest
+        return self._path(manifest), ""
+
+    def _path(self, path: StrPath) -> str:
+        """Return where a file that the user named is. The pytest plugin also looks in the project's root."""
+        return os.fspath(path)
+
+
+def _home(home: StrPath | None) -> Path:
+    return layout.home() if home is None else Path(home).expanduser().absolute()
+
+
+def _locate(name: str, home: StrPath | None) -> layout.Layout:
+    spec.check_name(name)
+    return layout.Layout(_home(home) / name)
+
+
+def _with_identity(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Give a cluster without a name a unique one and a free port, so that it never collides with another."""
+    if settings.get("name") is not None:
+        return dict(settings)
+    api_port = settings.get("api_port")
+    return {**settings, "name": f"tmp-{secrets.token_hex(4)}", "api_port": ANY_PORT if api_port is None else api_port}

@@ -1,0 +1,122 @@
+"""The functions that run in a `worker` process. Each imports what it needs, so that a small job starts quickly."""
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from kubette.cluster.config import ClusterConfig
+from kubette.cluster.errors import ClusterError, ConfigError
+from kubette.cluster.progress import Progress
+from kubette.machines import layout
+
+SERVING_PHASE = "Waiting for controllers, kube-proxy and DNS"
+
+
+def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Progress) -> None:
+    from kubette.cluster import images, lifecycle
+    from kubette.library import serving
+    from kubette.library.api import Api
+
+    cluster = lifecycle.create(config, progress, retain=retain)
+    cluster_dir = layout.of(cluster.name)
+    try:
+        if is_temporary:
+            images.mark_temporary(cluster_dir, cluster.name)
+        if not cluster.by_hand:
+            with progress.phase(SERVING_PHASE):
+                api = Api(cluster_dir.kubeconfig)
+                serving.wait_rolled_out(api)
+                serving.wait(api, since=0.0)
+    except BaseException:
+        if retain:
+            lifecycle.stop(cluster_dir)
+        else:
+            lifecycle.delete(cluster_dir)
+        raise
+
+
+def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> None:
+    from kubette.cluster import lifecycle
+
+    lifecycle.start(cluster_dir, changes, progress)
+
+
+def stop(cluster_dir: layout.Layout, _: Progress) -> None:
+    from kubette.cluster import lifecycle
+
+    lifecycle.stop(cluster_dir)
+
+
+def fork(
+    source: layout.Layout,
+    cluster_dir: layout.Layout,
+    changes: Mapping[str, Any],
+    is_temporary: bool,
+    progress: Progress,
+) -> None:
+    from kubette.cluster import images, lifecycle
+
+    lifecycle.fork(source, cluster_dir, changes, progress)
+    if is_temporary:
+        images.mark_temporary(cluster_dir, cluster_dir.root.name)
+
+
+def delete(cluster_dir: layout.Layout, _: Progress) -> None:
+    from kubette.cluster import images, lifecycle
+
+    try:
+        _remove_context(cluster_dir)
+    finally:
+        lifecycle.delete(cluster_dir)
+    images.release(cluster_dir.root.name)
+
+
+def _remove_context(cluster_dir: layout.Layout) -> None:
+    """Remove the context that `kubette up` added. One that has the same name but leads elsewhere is left alone."""
+    from kubette.cluster.access import kubeconfig_file
+
+    path = kubeconfig_file.default_path(dict(os.environ))
+    try:
+        known = kubeconfig_file.read(path).get("clusters") or []
+        ours = kubeconfig_file.read(cluster_dir.kubeconfig).get("clusters") or []
+    except ClusterError:  # The library does not need the user's file, so an unreadable one is not its concern.
+        return
+    if path != cluster_dir.kubeconfig and ours and ours[0] in known:
+        kubeconfig_file.remove(path, ours[0]["name"])
+
+
+def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Progress) -> list[str]:
+    from kubette.cluster import images
+    from kubette.oci import reference
+
+    try:
+        name = reference.parse(tag) if tag else None
+    except reference.InvalidReference as error:
+        raise ConfigError(f'invalid tag "{tag}": {error}') from None
+    names = []
+    for image in images.load(cluster_dir, source, name):
+        names += image.names
+        for warning in image.warnings:
+            progress.say(f"Warning: {warning}")
+    return names
+
+
+def switch(cluster_dir: layout.Layout, verb: str, machine: str, timeout_s: float, force: bool, _: Progress) -> None:
+    from kubette.cluster import machine_power
+
+    machine_power.switch(cluster_dir, verb, machine, timeout_s, force)
+
+
+def run(
+    cluster: str,
+    machine: str,
+    command: Sequence[str],
+    stdin: str,
+    timeout_s: float | None,
+    _: Progress,
+) -> subprocess.CompletedProcess[str]:
+    from kubette.cluster.access import capture
+
+    return capture.run(cluster, machine, command, stdin, timeout_s)

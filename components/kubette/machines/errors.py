@@ -1,0 +1,8 @@
+"""Pure: the base of the errors that reach the user of a cluster."""
+
+
+class ClusterError(Exception):
+    """An operation on a cluster has failed. The message names the cause.
+
+    This is the base class of all of kubette's errors except `ApiError`.
+    """

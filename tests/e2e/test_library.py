@@ -1,0 +1,96 @@
+"""The Python API as its users meet it: the manual's example, and a process with threads and a running event loop."""
+
+import asyncio
+import io
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import kubette
+from harness.documentation import blocks
+from harness.eventually import eventually
+
+APP = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: nginx}]}
+"""
+SETTINGS = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"mode": "safe"}}
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="kubette-library-") as directory:
+        monkeypatch.setenv("KUBETTE_HOME", directory)
+        monkeypatch.setenv("KUBECONFIG", str(tmp_path / "untouched"))
+        yield Path(directory)
+        left = kubette.Cluster.list()
+        for cluster in left:
+            cluster.delete()
+        assert left == []
+        assert not (tmp_path / "untouched").exists()
+
+
+def test_the_example_of_the_manual_runs_as_a_script(tmp_path: Path) -> None:
+    example = next(text for language, text in blocks("docs/python.md") if language == "python")
+    (tmp_path / "example.py").write_text(example)
+    (tmp_path / "app.yaml").write_text(APP)
+    done = subprocess.run([sys.executable, "example.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert "web-" in done.stdout
+
+
+async def test_a_cluster_is_made_in_a_thread_and_used_inside_an_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "fork", lambda: pytest.fail("the library has forked a process with threads"))
+    handlers = [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)]
+    output = io.StringIO()
+    with await asyncio.to_thread(kubette.Cluster.create, kubette.ClusterConfig(workers=0), output=output) as cluster:
+        assert "Starting machines: controlplane" in output.getvalue()
+        check_commands(cluster.machines["controlplane"])
+        cluster.apply(SETTINGS)
+        with pytest.raises(kubette.ApiError, match="not found"):
+            cluster.get("configmap", "coredns")
+        with cluster.watch("configmaps", "coredns") as events:
+            assert events.until(bool).namespace == "kube-system"
+        cluster.stop()
+        with cluster.fork() as copy:
+            assert copy.get("configmap", "settings")["data"] == SETTINGS["data"]
+        cluster.start(api_port=0, host_ports=[5432])
+        assert cluster.config.host_ports == (5432,)
+        assert cluster.get("configmap", "settings")["data"] == SETTINGS["data"]
+    assert [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)] == handlers
+
+
+def check_commands(machine: kubette.Machine) -> None:
+    done = machine.run("cat; hostname >&2; exit 3", stdin="given", check=False)
+    assert (done.returncode, done.stdout, done.stderr) == (3, "given", "controlplane\n")
+    with pytest.raises(kubette.ProgramError, match="on controlplane: exit code 127"):
+        machine.run("absent", "--flag")
+    with pytest.raises(subprocess.TimeoutExpired):
+        machine.run("trap '' TERM HUP; sleep 600", timeout=0.2)
+    with pytest.raises(kubette.ClusterError, match="etcd would lose its quorum"):
+        machine.pause()
+    machine.pause(force=True)
+    assert machine.state == "paused"
+    machine.resume()
+    assert "kubelet" in machine.logs("kubelet")
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_a_caller_that_is_interrupted_during_create_leaves_nothing(home: Path, number: signal.Signals) -> None:
+    script = "import sys, kubette; kubette.Cluster.create(workers=0, output=sys.stdout)"
+    with subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE, text=True) as caller:
+        assert any("Starting machines" in line for line in caller.stdout)
+        caller.send_signal(number)
+    eventually(lambda: list(home.glob("tmp-*")), lambda left: not left)

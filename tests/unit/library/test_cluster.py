@@ -1,0 +1,127 @@
+"""What `kubette.Cluster` does without a running cluster: its environment, its errors, and temporary images."""
+
+import os
+import pickle
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import kubette
+from harness import oci_images
+from kubette.cluster import config, images
+from kubette.cluster.access import kubeconfig_file
+from kubette.library import worker
+from kubette.machines import layout
+from kubette.oci import index
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBETTE_HOME", str(tmp_path / "home"))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
+
+
+def stopped(name: str, is_temporary: bool = False) -> kubette.Cluster:
+    cluster_dir = layout.of(name)
+    (cluster_dir.machine_root("controlplane") / "etc").mkdir(parents=True)
+    (cluster_dir.machine_root("controlplane") / "etc/machine-id").write_text(name)
+    cluster_dir.save(config.plan(kubette.ClusterConfig(name=name, workers=0)))
+    kubeconfig_file.write(cluster_dir.kubeconfig, admin(name, 6443))
+    if is_temporary:
+        images.mark_temporary(cluster_dir, name)
+    return kubette.Cluster.open(name)
+
+
+def admin(name: str, port: int) -> dict:
+    return kubeconfig_file.for_host({"clusters": [{"cluster": {}}], "users": [{"user": {}}]}, f"kubette-{name}", port)
+
+
+def image(directory: Path, content: str) -> Path:
+    layer = oci_images.layer(oci_images.file("version", content))
+    oci_images.Layout(directory / content).add("a", [layer])
+    return directory / content
+
+
+def stored() -> index.Index:
+    return index.read(layout.image_store())
+
+
+def test_env_can_be_passed_to_subprocess_and_follows_the_process(monkeypatch):
+    cluster = stopped("a")
+    cluster.env["MINE"] = "kept"
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")
+    monkeypatch.setenv("LATER", "seen")
+    script = "command -v kubectl > /dev/null && echo $KUBECONFIG $MINE $LATER"
+    expected = f"{cluster.kubeconfig} kept seen\n"
+    assert subprocess.check_output(["sh", "-c", script], env=cluster.env, text=True) == expected
+    assert subprocess.check_output(["sh", "-c", script], env={**os.environ, **cluster.env}, text=True) == expected
+    assert cluster.program("sh")("-c", script) == expected
+
+
+def test_helm_is_led_to_this_cluster_and_a_missing_one_is_named(tmp_path, monkeypatch):
+    cluster = stopped("a")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("HELM_KUBECONTEXT", "production")
+    with pytest.raises(kubette.ClusterError, match="cannot run helm: it is not installed"):
+        cluster.helm("list")
+    (tmp_path / "helm").write_text('#!/bin/sh\necho "$1 $KUBECONFIG [$HELM_KUBECONTEXT]"; exit 3')
+    (tmp_path / "helm").chmod(0o755)
+    with pytest.raises(kubette.ProgramError, match="helm list: exit code 3") as failure:
+        cluster.helm("list")
+    assert failure.value.stdout == f"list {cluster.kubeconfig} []\n"
+
+
+def test_every_refusal_is_a_cluster_error_that_names_its_cause():
+    cluster = stopped("a")
+    refusals = {
+        'no cluster "b" found': lambda: kubette.Cluster.open("b"),
+        'invalid name "../a"': lambda: kubette.Chaos("../a"),
+        'cluster "a" already exists': lambda: kubette.Cluster.create(name="a"),
+        "exists with --workers=0, not 1": lambda: cluster.start(workers=1),
+        'cluster "a" is not running;': lambda: cluster.machines["controlplane"].run("true"),
+        'cluster "a" is not running$': lambda: cluster.get("pods", "web"),
+        "cannot load absent.tar": lambda: cluster.load("absent.tar"),
+    }
+    for message, attempt in refusals.items():
+        with pytest.raises(kubette.ClusterError, match=message):
+            attempt()
+    assert [each.name for each in kubette.Cluster.list()] == ["a"]
+    assert cluster.machines["controlplane"].state == "off"
+    assert cluster.config.workers == 0
+
+
+def test_errors_cross_the_boundary_of_the_worker_whole(tmp_path):
+    copy = pickle.loads(pickle.dumps(kubette.PhaseError("etcd", "it failed", ["last words"], killed=True)))
+    assert (copy.component, str(copy), copy.tail, copy.killed) == ("etcd", "it failed", ["last words"], True)
+    with pytest.raises(kubette.ClusterError, match="worker process ended with status 1"):
+        worker.call(sys.exit, tmp_path)
+
+
+def test_delete_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
+    for port, remaining in ((7443, 1), (6443, 0)):
+        kubeconfig_file.add(tmp_path / "kubeconfig", admin("a", port))
+        stopped("a").delete()
+        assert len(kubeconfig_file.read(tmp_path / "kubeconfig")["contexts"]) == remaining
+    assert kubette.Cluster.list() == []
+
+
+def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_stay(tmp_path):
+    own = stopped("own")
+    own.load(image(tmp_path, "old"), tag="app:1")
+    own.delete()
+    before = stored()
+    layers = list(layout.image_store().glob("layers/*"))
+    first = stopped("first", is_temporary=True)
+    second = stopped("second", is_temporary=True)
+    first.load(tmp_path / "old", tag="app:1")
+    first.load(image(tmp_path, "new"), tag="app:1")
+    second.load(tmp_path / "new", tag="app:1")
+    first.delete()
+    assert len(stored().images) == 2
+    second.delete()
+    assert (stored().images, stored().names) == (before.images, before.names)
+    assert list(layout.image_store().glob("layers/*")) == layers

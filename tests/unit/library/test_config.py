@@ -1,0 +1,65 @@
+"""`ClusterConfig` is validated once, and the flags of `kubette up` lead to the same values."""
+
+import json
+import typing
+from pathlib import Path
+
+import pytest
+
+from kubette import ClusterConfig, ConfigError
+from kubette.cli import up
+from kubette.cluster import config, lifecycle
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        ({"wokers": 1}, 'unknown setting "wokers"; the settings are name, '),
+        ({"workers": "1"}, "invalid value '1' for workers: must be an integer"),
+        ({"workers": True}, "must be an integer"),
+        ({"workers": -1}, "--workers must be between 0 and"),
+        ({"offline": "no"}, "must be true or false"),
+        ({"name": ""}, 'invalid name ""'),
+        ({"style": "magic"}, "must be one of kubeadm, systemd"),
+        ({"host_ports": 80}, "must be a list"),
+        ({"host_ports": [53]}, "port 53"),
+        ({"api_port": 70000}, "must be between 1 and 65535"),
+        ({"kubernetes_version": "1.34"}, "must look like"),
+        ({"machines_only": True, "style": "systemd"}, "--machines-only is for --style kubeadm"),
+        ({"machines_only": True, "hollow_nodes": 1}, "needs a control plane"),
+    ],
+)
+def test_an_invalid_configuration_cannot_be_made(settings, message):
+    with pytest.raises(ConfigError, match=message):
+        ClusterConfig.from_dict(settings)
+
+
+def test_a_configuration_survives_json_and_is_hashable():
+    wanted = ClusterConfig(workers=0, host_ports=[443, 80], hollow_nodes=2, hollow_config=Path("pools.yaml"))
+    assert {ClusterConfig.from_dict(json.loads(json.dumps(wanted.to_dict())))} == {wanted}
+
+
+def test_fields_keywords_and_flags_are_the_same_settings():
+    assert typing.get_type_hints(config.Settings) == typing.get_type_hints(ClusterConfig)
+    flags = {flag.dest for flag in up.flags().flags.values()}
+    assert flags == {*config.FIELDS, "retain"}
+
+
+@pytest.mark.parametrize("flag", ["--egress", "--way-out"])
+def test_egress_can_be_given_by_its_former_flag(flag):
+    assert up.flags().parse([f"{flag}=relay"]).settings() == {"name": "kubette", "egress": "relay"}
+
+
+def test_a_start_changes_only_what_it_names_and_refuses_a_new_shape(monkeypatch):
+    monkeypatch.delenv("KUBETTE_OFFLINE")
+    cluster = config.plan(ClusterConfig(workers=1, host_ports=[80], offline=True))
+    assert lifecycle.resolve(cluster, {"workers": 1}) == cluster
+    online = lifecycle.resolve(cluster, {"offline": False, "egress": "relay"})
+    assert (online.offline, online.egress, online.host_ports) == (False, "relay", (80,))
+    with pytest.raises(ConfigError, match="exists with --workers=1, not 2"):
+        lifecycle.resolve(cluster, {"workers": 2})
+    with pytest.raises(ConfigError, match="is offline: --egress needs --offline=false"):
+        lifecycle.resolve(cluster, {"egress": "relay"})
+    monkeypatch.setenv("KUBETTE_OFFLINE", "true")
+    assert lifecycle.resolve(online, {}).offline
+    assert not lifecycle.resolve(online, {"offline": False}).offline
