@@ -9,10 +9,11 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
 from kubette.component_base import interpreter
 from kubette.machines import layout, spec
+from kubette.oci import network
 
 
 def announce(place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
-    """Lead kubectl to a cluster that is up, and say so."""
+    """Add the cluster's context to the user's kubeconfig, and print the next steps."""
     config = kubeconfig_file.default_path(dict(os.environ))
     programs = {
         "kubette": interpreter.installed_program("kubette", "kubette"),
@@ -28,6 +29,8 @@ def announce(place: layout.Layout, cluster: spec.Cluster, progress: Progress) ->
     progress.say(f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context "{cluster.context}" is in {config}.')
     if before not in ("", cluster.context):
         progress.say(f'kubectl was switched to it from context "{before}"; to go back: {typed("kubectl")} config use-context {shlex.quote(before)}')
+    if notice := network.notice(cluster.offline):
+        progress.say(notice)
     progress.say("Try next:\n")
     print(*next_steps.of_cluster(cluster, typed), sep="\n")
     for complaint in surroundings.complaints(status.read(place)):
