@@ -53,6 +53,7 @@ class Node:
             "healthzPort": self.healthz,
             "readOnlyPort": self.open_port,
             "clusterDNS": ["10.96.0.10"],
+            "seccompDefault": True,
         }
         (directory / "config.yaml").write_text(json.dumps(config))
         self.runtime = subprocess.Popen([sys.executable, fake_cri.__file__, self.socket])
@@ -418,6 +419,15 @@ def test_a_readiness_gate_is_followed_both_ways(node: Node) -> None:
     for value in ("True", "False", "True"):
         node.api("PATCH", f"{PODS}/gated/status", {"status": {"conditions": [{"type": "example.com/in-pool", "status": value}]}})
         wait_condition(node, "gated", "Ready", status=value)
+
+
+def test_seccomp_default_applies_and_a_limit_that_is_not_enforced_is_told(node: Node) -> None:
+    node.create(pod("limited", "sleep 1000", container={"resources": {"limits": {"cpu": "10m", "memory": "64Mi"}}}))
+    (entry,) = wait_ready(node, "limited")["containerStatuses"]
+    assert node.in_runtime(entry).annotations["fake/seccomp"] == str(api_pb2.SecurityProfile.RuntimeDefault)
+    (warning,) = eventually(lambda: node.events("limited", "LimitNotEnforced"))
+    assert warning.startswith("Limits for memory are not enforced")
+    node.delete("limited", 0)
 
 
 class Redirecting(http.server.BaseHTTPRequestHandler):

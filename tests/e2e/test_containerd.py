@@ -49,6 +49,7 @@ def test_containers_are_containerds_and_lie_in_the_groups_that_the_kubelet_names
     greedy["spec"]["containers"][0]["resources"] = {"limits": {"memory": "32Mi"}}
     kubectl.apply(greedy)
     kubectl.wait("jsonpath={.status.containerStatuses[0].state.terminated.exitCode}=137", "pod/greedy")
+    eventually(lambda: kubectl("get", "events", "--field-selector=reason=StandInImage"), lambda text: "greedy" in text)
     seen = kubectl.json("get", "pod", "greedy")
     container = seen["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
     assert f"/kubepods/burstable/pod{seen['metadata']['uid']}/{container}" in cluster.typed("node01", f"ctr -n k8s.io containers info {container}")

@@ -1,4 +1,4 @@
-"""Every field that api/FIELDS.md lists as refused is refused with the message there; what is not refused protects or warns."""
+"""What api/FIELDS.md lists as refused is refused with its message. Other protections are given, or a warning is."""
 
 import json
 import re

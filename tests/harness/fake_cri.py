@@ -4,7 +4,7 @@ No namespaces, no images: any image exists unless its name contains "missing"; a
 A sandbox's address is of 127.0.0.0/8, so that probes reach a server the test starts. Run it as a program: `python fake_cri.py SOCKET`.
 
 A pod's annotations make it misbehave: `fake/start-takes` (seconds), `fake/clock-ahead` (seconds, for its first sandbox) and `fake/disk-bytes`.
-Every container uses 10Mi of memory.
+Every container uses 10Mi of memory, and shows its type of seccomp profile in the annotation `fake/seccomp`.
 """
 
 import asyncio
@@ -55,6 +55,8 @@ class FakeRuntime:
         answer.status.conditions.add(type="RuntimeReady", status=True)
         why = ("", "") if ready else ("NetworkPluginNotReady", "Network plugin returns error: cni plugin not initialized")
         answer.status.conditions.add(type="NetworkReady", status=ready, reason=why[0], message=why[1])
+        if request.verbose:
+            answer.info["config"] = '{"enforcedLimits": ["cpu"]}'
         return answer
 
     async def UpdateRuntimeConfig(self, request, context):
@@ -122,6 +124,7 @@ class FakeRuntime:
             mounts=config.mounts,
         )
         status.labels.update(config.labels)
+        status.annotations["fake/seccomp"] = str(config.linux.security_context.seccomp.profile_type)
         status.annotations.update(config.annotations)
         container = self.containers[status.id] = {"status": status, "config": config, "sandbox": request.pod_sandbox_id, "exited": asyncio.Event()}
         self._emit(container, api_pb2.CONTAINER_CREATED_EVENT)

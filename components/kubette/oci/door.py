@@ -7,7 +7,8 @@ At `SOCKET` one JSON object on a line is answered by one; who hangs up has calle
     {"method": "why_stand_in", "image", "urls"}                                                       ->  {"reason"}
     any                                                                                               ->  {"error", "kind"}
 
-`hosts` is what the machine's certs.d says, `names` its /etc/hosts; with `silence`, a registry's recent failure, the store is looked at first.
+`hosts` is what the machine's certs.d says, `names` its /etc/hosts.
+With `silence`, a registry's recent failure, the store is looked at first.
 `urls` are the registry and the mirrors that the machine knows. An empty `reason` means that no stand-in may be used.
 `kind` is the name of a class of `errors`.
 """

@@ -38,8 +38,10 @@ class _SilentResolver(_Nowhere, Silent):
 
 
 class Transport:
-    """`patience_s` is for each connection, with its name lookup. `inner` answers, for a host's name that only the cluster knows, a socket of the cluster's
-    network and the address there."""
+    """`patience_s` is for each connection, with its name lookup.
+
+    For a name that only the cluster knows, `inner` returns a socket of the cluster's network and the address there.
+    """
 
     def __init__(
         self, offline: bool = False, patience_s: float = CONNECT_TIMEOUT_S, inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None

@@ -1,7 +1,7 @@
 """The seccomp profile `RuntimeDefault`: it allows and refuses the same system calls as containerd's.
 
-containerd lists what is allowed. Here the shorter list of what is restricted is kept (`restricted_calls.txt`), and every
-call that is newer than that list fails with ENOSYS, as it does under runc.
+containerd lists what is allowed. Here the shorter list of what is restricted is kept (`restricted_calls.txt`),
+and every call that is newer than that list fails with ENOSYS, as it does under runc.
 """
 
 import ctypes

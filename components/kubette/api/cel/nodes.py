@@ -11,7 +11,8 @@ RESERVED = frozenset(
     }
 )
 NOWHERE = -1
-OPTIONAL_TARGET = "@target"  # the parser gives this name to the receiver of optMap, which upstream computes twice instead
+# The parser gives this name to the receiver of optMap, which upstream computes twice instead.
+OPTIONAL_TARGET = "@target"
 _ISSUES_SHOWN_MAX = 100
 _QUOTED_LINE_MAX = 16384
 

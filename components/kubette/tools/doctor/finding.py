@@ -43,7 +43,7 @@ class Finding:
 
 
 def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
-    """Every case of every condition, in the table's order, which goes from causes to effects; errors, then warnings, then notes."""
+    """Return every case of every condition: errors, warnings, then notes, each in the table's order."""
     found = [
         Finding(condition.id, condition.severity, seen.where, seen.what, seen.why, seen.remedy)
         for condition in conditions
