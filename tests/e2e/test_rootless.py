@@ -180,6 +180,7 @@ def test_a_pod_runs_as_another_user(mine: Cluster) -> None:
     kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "other"}, "spec": spec})
     kubectl.wait("condition=Ready", "pod/other")
     eventually(lambda: kubectl("logs", "other"), lambda logs: logs == "1000\n")
+    assert kubectl.exec("other", "cat /proc/sys/net/ipv4/ping_group_range").split()[0] == "0"
 
 
 def test_a_machine_is_killed_and_started(mine: Cluster) -> None:

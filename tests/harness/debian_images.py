@@ -66,16 +66,16 @@ def _with_libraries(*programs: Path) -> list[Entry]:
     return [file(_name(path), path.read_bytes(), 0o755) for path in sorted(paths)]
 
 
-def _busybox() -> Path:
+def busybox_program() -> Path:
     return _find("bin/busybox" if (PROGRAMS / "bin/busybox").exists() else "usr/bin/busybox")
 
 
 @functools.cache
 def base() -> bytes:
     """The layer of busybox, which the others share."""
-    applets = subprocess.run([_busybox(), "--list"], capture_output=True, text=True, check=True).stdout.split()
+    applets = subprocess.run([busybox_program(), "--list"], capture_output=True, text=True, check=True).stdout.split()
     return layer(
-        file("bin/busybox", _busybox().read_bytes(), 0o755),
+        file("bin/busybox", busybox_program().read_bytes(), 0o755),
         *(hardlink(f"bin/{name}", "bin/busybox") for name in applets if name != "busybox"),
         *(file("etc/passwd", _PASSWD), file("etc/group", _GROUP)),
         *(directory("tmp", 0o1777), directory("run"), symlink("var/run", "/run"), symlink("dev/initctl", "/run/initctl")),
@@ -88,7 +88,7 @@ def busybox(layout: Layout) -> str:
 
 def app(layout: Layout, says: str) -> str:
     """Like a distroless image: one program, no shell, no /etc, not root."""
-    return layout.add("app", [layer(file("echo", _busybox().read_bytes(), 0o755))], Entrypoint=["/echo"], Cmd=[says], User="65532:65532")
+    return layout.add("app", [layer(file("echo", busybox_program().read_bytes(), 0o755))], Entrypoint=["/echo"], Cmd=[says], User="65532:65532")
 
 
 def nginx(layout: Layout) -> str:
@@ -143,7 +143,7 @@ def layered(layout: Layout) -> str:
 
 def odd(layout: Layout) -> str:
     own = layer(
-        file("capable/grep", _busybox().read_bytes(), 0o755, {"security.capability": NET_RAW}),
+        file("capable/grep", busybox_program().read_bytes(), 0o755, {"security.capability": NET_RAW}),
         *(file("owned/near", "near", 0o600, owner=4242), file("owned/far", "far", 0o600, owner=FAR_OWNER)),
         entry("owned/null", tarfile.CHRTYPE, devmajor=1, devminor=3),
     )

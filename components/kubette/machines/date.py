@@ -1,6 +1,6 @@
 """`date` on a machine whose clock was moved: the host's program, told what time it is.
 
-It stands in /usr/sbin, which the PATH has before /usr/bin; while the clock is untouched a line of shell passes on to the host's at once.
+It comes earlier on the PATH than the host's. While the clock is untouched a line of shell passes on to the host's at once.
 """
 
 import getopt
@@ -9,6 +9,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 
 from kubette.stdx.clock import FOLDER, SETTING, SYSTEM_CLOCK
@@ -16,6 +17,7 @@ from kubette.stdx.clock import FOLDER, SETTING, SYSTEM_CLOCK
 # GNU's options that take a value, and those of them that name another time than now.
 _SHORT, _LONG = "d:f:r:s:", ("date=", "file=", "reference=", "set=", "rfc-3339=")
 _OTHER_TIME = ("-f", "--file", "-r", "--reference", "-s", "--set", "--resolution")
+_RELATIVE = re.compile(r"[-+\d\s]*(now|today|tomorrow|yesterday|next|last|sec|min|hour|day|week|month|year)[^:]*")
 
 
 def script(real: str, python: str) -> str:
@@ -29,10 +31,10 @@ def main(real: str, words: Sequence[str]) -> None:
 
 
 def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
-    """The arguments, with a last `--date`, which is the one that counts."""
+    """Return the arguments with one `--date`, in a form that the host's program understands."""
     plain = [word for word in words if not re.match(r"-u?I|--iso", word)]  # its value is optional, which getopt cannot say
     try:
-        options, _ = getopt.gnu_getopt(plain, _SHORT + "uR", [*_LONG, "utc", "universal", "rfc-email", "rfc-2822", "debug", "resolution"])
+        options, operands = getopt.gnu_getopt(plain, _SHORT + "uR", [*_LONG, "utc", "universal", "rfc-email", "rfc-2822", "debug", "resolution"])
     except getopt.GetoptError:
         return list(words)
     given = dict(options)
@@ -40,14 +42,35 @@ def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
         return list(words)
     asked = given.get("-d", given.get("--date"))
     if asked is None:
-        return [f"--date=@{now:.6f}", *words]
-    # `tomorrow` and `5 minutes ago` can follow a date; what is a date itself cannot, and is left as it is.
-    relative = f"{_ask(real, f'@{now:.6f}')} {asked}"
-    return [*words, f"--date={relative}"] if _ask(real, relative) else list(words)
+        return [f"--date={_timestamp(real, now)}", *words]
+    moved = _relative_to(real, asked, now)
+    if moved is None:
+        return list(words)
+    # The Rust coreutils refuse a second --date.
+    others = [f"{name}={value}" if value else name for name, value in options if name not in ("-d", "--date")]
+    return [f"--date={moved}", *others, *(word for word in words if word not in plain), *operands]
 
 
-def _ask(real: str, date: str) -> str:
-    return subprocess.run([real, f"--date={date}", "--iso-8601=ns"], capture_output=True, text=True, check=False).stdout.strip()
+def _timestamp(real: str, seconds: float) -> str:
+    """busybox and the Rust coreutils take whole seconds only."""
+    exact = f"@{seconds:.6f}"
+    return exact if _ask(real, exact) else f"@{int(seconds)}"
+
+
+def _relative_to(real: str, asked: str, now: float) -> str | None:
+    """Return what `tomorrow` or `5 minutes ago` means at `now`, or None for a date that does not depend on it."""
+    # GNU's date lets such words follow a date.
+    joined = f"{_ask(real, _timestamp(real, now))} {asked}"
+    if _ask(real, joined):
+        return joined
+    by_host_clock = _ask(real, asked, "+%s") if _RELATIVE.fullmatch(asked.lower()) else ""
+    if not by_host_clock:
+        return None
+    return _timestamp(real, int(by_host_clock) + now - time.time())
+
+
+def _ask(real: str, date: str, form: str = "-Ins") -> str:
+    return subprocess.run([real, f"--date={date}", form], capture_output=True, text=True, check=False).stdout.strip()
 
 
 if __name__ == "__main__":

@@ -87,9 +87,14 @@ def _meet_tracer() -> None:
         door.recv(1)
 
 
+def login_shell() -> str:
+    """Return the path of bash, or that of sh on a host without bash."""
+    return next((path for path in ("/bin/bash", "/usr/bin/bash") if os.path.exists(path)), "/bin/sh")
+
+
 def environment(term: str) -> dict[str, str]:
     """A login's environment, once inside the machine."""
-    pairs = {"PATH": etc_files.PATH, "HOME": "/root", "USER": "root", "LOGNAME": "root", "SHELL": "/bin/bash", "LANG": "C.UTF-8", "TERM": term}
+    pairs = {"PATH": etc_files.PATH, "HOME": "/root", "USER": "root", "LOGNAME": "root", "SHELL": login_shell(), "LANG": "C.UTF-8", "TERM": term}
     try:
         return pairs | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
     except OSError:
@@ -98,7 +103,7 @@ def environment(term: str) -> dict[str, str]:
 
 def command_line(command: Sequence[str]) -> tuple[str, list[str]]:
     """The program and its arguments. No command is a login shell; one word is a shell's line, as with ssh; several are taken exactly as they are."""
-    shell = "/bin/bash" if os.path.exists("/bin/bash") else "/bin/sh"
+    shell = login_shell()
     if not command:
         return shell, ["-" + os.path.basename(shell)]
     if len(command) == 1:

@@ -16,6 +16,9 @@ from pathlib import Path
 from kubette.component_base import interpreter, programs
 from kubette.machines import date
 
+SYSTEM_PATH = "/usr/bin:/bin:/usr/sbin:/sbin"
+NIXOS_PROGRAMS = "/run/current-system/sw/bin"
+
 # The commands of the machine's own packages.
 PACKAGE_COMMANDS = ("apt", "apt-get", "apt-cache", "apt-mark")
 
@@ -30,7 +33,7 @@ POWER_COMMANDS = ("halt", "poweroff", "reboot", "shutdown")
 
 # Whoever is on a machine is its root already, so that sudo only runs the command. (The real one needs a set-uid bit, which an ordinary user's machine ignores.)
 SUDO = """#!/bin/sh
-user=root shell= login=
+user=root shell= login= bash=$(command -v bash || echo sh)
 usage() { echo "usage: sudo [-EHin] [-s] [-u user] [VAR=value] [command [arg ...]]" >&2; exit 1; }
 while [ $# -gt 0 ]; do
   case $1 in
@@ -44,8 +47,8 @@ while [ $# -gt 0 ]; do
     *) break ;;
   esac
 done
-[ -n "$login" ] && cd /root && set -- bash -l ${1:+-c "$*"}
-[ -n "$shell" ] && set -- bash ${1:+-c "$*"}
+[ -n "$login" ] && cd /root && set -- "$bash" -l ${1:+-c "$*"}
+[ -n "$shell" ] && set -- "$bash" ${1:+-c "$*"}
 [ $# -gt 0 ] || usage
 id -u "$user" >/dev/null 2>&1 || { echo "sudo: unknown user $user" >&2; exit 1; }
 [ "$user" = root ] || set -- runuser -u "$user" -- "$@"
@@ -65,24 +68,45 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     """(Re)make the tree at `target`, without the programs for which the host's own are wanted."""
     if target.exists():
         shutil.rmtree(target)
-    for folder in ("usr/bin", "usr/sbin"):
-        (target / folder).mkdir(parents=True)
+    usr_bin = target / "usr/bin"
+    local_bin = target / "usr/local/bin"
+    # On Fedora and Arch /usr/sbin is a link to /usr/bin, and NixOS has none.
+    has_sbin = os.path.isdir("/usr/sbin") and not os.path.islink("/usr/sbin")
+    usr_sbin = target / "usr/sbin" if has_sbin else usr_bin
+    for directory in (usr_bin, usr_sbin, local_bin):
+        directory.mkdir(parents=True, exist_ok=True)
     names = [name for name in programs.PROGRAMS if name not in hosts_own]
-    write(target / "usr/bin", names)
-    write(target / "usr/sbin", [name for name in names if os.path.lexists(f"/usr/sbin/{name}")])
-    _put_kubectl(target / "usr/bin/kubectl")
-    _write_script(target / "usr/bin/sudo", SUDO)
+    write(usr_bin, names)
+    write(usr_sbin, [name for name in names if os.path.lexists(f"/usr/sbin/{name}")])
+    _put_kubectl(usr_bin / "kubectl")
+    _write_script(usr_bin / "sudo", SUDO)
     python = shlex.quote(sys.executable)
     # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image cannot be pulled.
-    _write_script(target / "usr/bin/kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
-    if real_date := shutil.which("date", path="/usr/bin:/bin"):
-        _write_script(target / "usr/sbin/date", date.script(real_date, sys.executable))
+    _write_script(usr_bin / "kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
     for name in POWER_COMMANDS:
-        _write_script(target / "usr/sbin" / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.power_commands {name} "$@"\n')
+        _write_script(usr_sbin / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.power_commands {name} "$@"\n')
     for name in PACKAGE_COMMANDS:
-        _write_script(target / "usr/bin" / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
-    for name, module in {**{name: module for name, module in STAND_INS.items() if shutil.which(name) is None}, **DOOR}.items():
-        _write_script(target / "usr/bin" / name, f'#!/bin/sh\nexec {python} -P -m {module} "$@"\n')
+        _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
+    missing = {name: module for name, module in STAND_INS.items() if host_program(name) is None}
+    for name, module in (missing | DOOR).items():
+        _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m {module} "$@"\n')
+    if real_date := host_program("date"):
+        # Ours calls the host's, so it must come earlier on the PATH and must not cover it.
+        _write_script((usr_sbin if has_sbin else local_bin) / "date", date.script(real_date, sys.executable))
+    _link_nixos_programs(usr_bin)
+
+
+def host_program(name: str) -> str | None:
+    """Return the path of one of the host's programs, if machines can see it."""
+    return shutil.which(name, path=f"{SYSTEM_PATH}:{os.path.realpath(NIXOS_PROGRAMS)}")
+
+
+def _link_nixos_programs(usr_bin: Path) -> None:
+    """NixOS keeps its programs in /nix/store. A machine finds them in /usr/bin, as on every other host."""
+    directory = Path(NIXOS_PROGRAMS).resolve()
+    for program in directory.glob("*"):
+        if not os.path.lexists(usr_bin / program.name):
+            (usr_bin / program.name).symlink_to(program)
 
 
 def _put_kubectl(path: Path) -> None:

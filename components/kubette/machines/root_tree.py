@@ -13,7 +13,7 @@ import uuid
 from pathlib import Path
 
 from kubette.component_base import interpreter, shipped_files
-from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec
+from kubette.machines import containerd_files, etc_files, layout, namespaces, real_node, spec, system_directories
 from kubette.machines.namespaces import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines.packages import new_machine
 from kubette.stdx import boot_id, clock, files, host_paths
@@ -54,6 +54,7 @@ COPIED_FROM_ETC = (
     "localtime", "lsb-release", "magic", "mime.types", "nanorc", "netconfig", "networks", "os-release", "pki/tls", "pki/ca-trust", "protocols",
     "rpc", "services", "ssl/certs", "ssl/openssl.cnf", "terminfo", "timezone", "vim", "vimrc", "wgetrc", "xattr.conf", "bash_completion",
     "bash_completion.d",
+    "static",  # On NixOS, the other files are links into this directory.
 )
 # fmt: on
 
@@ -131,14 +132,10 @@ def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock
     namespaces.make_mounts_private()
     namespaces.bind(root, root)
     os.chdir(root)
-    own_bin = root / "usr/local/bin"
-    own_bin_fd = os.open(own_bin, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-    _system_directories(root)
-    _lay_programs(root, place.programs, own_bin_fd)
-    os.close(own_bin_fd)
-    _unit_files(root, place.units)
+    system_directories.assemble(root, place.programs)
     # Before the trees: Python or the state may well live under the host's /tmp.
     _fresh_directories(root)
+    system_directories.lay_units(root, place.programs)
     for tree in interpreter.trees():
         target = root / tree.relative_to("/")
         target.mkdir(parents=True, exist_ok=True)
@@ -156,63 +153,6 @@ def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
         namespaces.mount("none", "/", flags=namespaces.MS_REC | namespaces.MS_SHARED)
-
-
-def _system_directories(root: Path) -> None:
-    for name in SYSTEM_DIRECTORIES:
-        source, target = Path("/", name), root / name
-        if source.is_symlink():
-            if not target.is_symlink():
-                target.symlink_to(os.readlink(source))
-        elif source.is_dir():
-            target.mkdir(exist_ok=True)
-            namespaces.bind(source, target, read_only=True)
-
-
-def _lay_programs(root: Path, programs: Path, own_bin_fd: int) -> None:
-    """Our programs over /usr/bin and /usr/sbin, and the machine's own /usr/local/bin."""
-    try:
-        for folder in ("usr/bin", "usr/sbin"):
-            if any((programs / folder).iterdir()) and (root / folder).is_dir() and not (root / folder).is_symlink():
-                # Quoting: a colon or comma in a path is part of overlay's own syntax.
-                lower = ":".join(str(p).replace("\\", "\\\\").replace(":", "\\:").replace(",", "\\,") for p in (programs / folder, Path("/", folder)))
-                namespaces.mount("overlay", root / folder, "overlay", MS_RDONLY, f"lowerdir={lower}")
-        laid = True
-    except OSError:
-        laid = False
-    local = root / "usr/local/bin"
-    if not local.is_dir():
-        return
-    own = f"/proc/self/fd/{own_bin_fd}"
-    if not laid:
-        for program in [*(programs / "usr/bin").iterdir(), *(programs / "usr/sbin").iterdir()]:
-            if not os.path.lexists(f"{own}/{program.name}") or _is_older_program(Path(own, program.name)):
-                Path(own, program.name).unlink(missing_ok=True)
-                shutil.copy2(program, f"{own}/{program.name}", follow_symlinks=False)
-            # Unit files name /usr/bin, where the host may have the real program.
-            if (hosts := root / program.relative_to(programs)).is_file() and not hosts.is_symlink():
-                namespaces.bind(program, hosts, read_only=True)
-    if any(hop.is_relative_to("/usr/local/bin") for hop in interpreter.python_hops()):
-        # The interpreter itself is there (the official Python images): it has to stay in sight.
-        with contextlib.suppress(OSError):
-            namespaces.mount("overlay", local, "overlay", MS_RDONLY, f"lowerdir={own}:/usr/local/bin")
-        return
-    namespaces.bind(own, local)
-
-
-def _is_older_program(path: Path) -> bool:
-    """Whether an earlier boot put it there: for a Python or a place that may be gone."""
-    if path.is_symlink():
-        return True
-    with path.open("rb") as file:
-        head = file.read(4096)
-    return head.startswith(b"#!") and b"kubette" in head
-
-
-def _unit_files(root: Path, units: Path) -> None:
-    """Our unit files in place of the host's, whose services are none of the machine's."""
-    if (target := root / "usr/lib/systemd/system").is_dir():
-        namespaces.bind(units, target, read_only=True)
 
 
 def _fresh_directories(root: Path) -> None:

@@ -88,7 +88,7 @@ def join_cgroups(directories: list[str]) -> None:
 
 
 def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str]) -> None:
-    """A default may fail, because a user namespace maps few groups. The pod's own sysctls must hold."""
+    """A default may fail on an old kernel. The pod's own sysctls must hold."""
     for name, value in defaults.items():
         with contextlib.suppress(OSError):
             sysctls.write(name, value)
@@ -235,7 +235,6 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
             socket.sethostname(spec["hostname"])
         _apply_sysctls(spec["default_sysctls"], spec["sysctls"])
         if spec["kind"] == "sandbox":
-            report = _move(report, 10)  # Pause needs the low descriptors.
             _pause(spec, report)
         if process["tty"]:
             _controlling_terminal(0)
@@ -259,7 +258,7 @@ def _first_process(spec: dict[str, Any], report: int, agent: socket.socket | Non
 
 
 def _pause(spec: dict[str, Any], report: int) -> NoReturn:
-    """Hold the sandbox's namespaces with the least of processes: a `cat` named pause, reading from a pipe that nobody writes.
+    """Become the program that holds the sandbox's namespaces.
 
     SIGCHLD stays ignored across exec, so that as PID 1 of a shared PID namespace it reaps orphans, as upstream's pause does.
     """
@@ -271,19 +270,15 @@ def _pause(spec: dict[str, Any], report: int) -> NoReturn:
     program = spec["pause"]
     if spec["namespaces"]["pid"]:
         program = _confine_pause(program)
-    read, write = os.pipe()
-    os.dup2(read, 0)
-    os.dup2(null, 1)
-    os.dup2(null, 2)
-    os.dup2(write, 3)  # held by the process itself: the pipe never ends
-    os.set_inheritable(3, True)
-    close_others(report, first=4)
+    for stream in (0, 1, 2):
+        os.dup2(null, stream)
+    close_others(report)
     os.set_inheritable(report, False)
     os.chdir("/")
     os.execve(program, ["/pause"], {"PATH": spec["process"]["env"]["PATH"]})
 
 
-def _confine_pause(link: str) -> str:
+def _confine_pause(program: str) -> str:
     """The containers of the pod see this process, and must not reach the machine through /proc/1/root.
 
     Returns the program's path in the new root.
@@ -292,15 +287,9 @@ def _confine_pause(link: str) -> str:
 
     user = identity.pause_user()  # The new root has no /proc to tell it.
     syscalls.unshare(syscalls.CLONE_NEWNS)
-    rootfs.build_for_pause(link)
+    rootfs.build_for_pause(program)
     identity.become_pause(user)
     return "/pause"
-
-
-def _move(fd: int, at_least: int) -> int:
-    import fcntl
-
-    return fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, at_least)
 
 
 def close_others(keep: int, first: int = 3) -> None:

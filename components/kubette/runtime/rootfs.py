@@ -20,12 +20,13 @@ from kubette.runtime import image_tree, kernel_mounts, syscalls
 from kubette.stdx import beneath, host_paths
 
 # Directories every node has and no image brings here: shared, read-only.
-SYSTEM_DIRECTORIES = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
+SYSTEM_DIRECTORIES = tuple(name for name in host_paths.SYSTEM_DIRECTORIES if name != "usr")
 # Configuration of the host's programs without which they do not run; all else in /etc is the container's.
 SHARED_ETC = (
     "ssl", "pki", "alternatives", "ca-certificates", "ca-certificates.conf", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "mime.types",
-    "terminfo", "protocols", "services", f"python{sys.version_info.major}.{sys.version_info.minor}",
+    "terminfo", "protocols", "services", "static", f"python{sys.version_info.major}.{sys.version_info.minor}",
 )  # fmt: skip
+HIDDEN = "/.system"  # The links of a skeleton lead below this directory.
 DEVICES = kernel_mounts.DEVICES
 
 
@@ -71,13 +72,24 @@ def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) ->
     return False
 
 
+def _show_read_only(root: str, original: str, writable: list[str]) -> None:
+    """Show /usr or a mount below it without an overlay. Where files must be written, a skeleton takes its place."""
+    syscalls.bind(original, inside(root, original), readonly=True)
+    paths = [path for path in writable if path.startswith(f"{original}/")]
+    if not paths:
+        return
+    # All of /usr is hidden there, because links in /usr/bin lead to its neighbours.
+    if not os.path.isdir(f"{root}{HIDDEN}/usr"):
+        os.makedirs(f"{root}{HIDDEN}/usr")
+        syscalls.bind("/usr", f"{root}{HIDDEN}/usr", readonly=True)
+    _link_entries(root, original, HIDDEN + original)
+    for path in paths:
+        _skeleton(root, original, path)
+
+
 def _skeleton(root: str, original: str, path: str) -> None:
-    """Make the directories on the way to `path` (below `original`, a read-only system directory) writable: a tmpfs whose entries link to the original."""
-    hidden = f"/.system{original}"
-    if not os.path.isdir(root + hidden):
-        os.makedirs(root + hidden)
-        syscalls.bind(original, root + hidden, readonly=True)
-        _link_entries(root, original, hidden)
+    """Replace the links on the way from `original` to `path` by directories, whose entries link to the hidden ones."""
+    hidden = HIDDEN + original
     here = original
     for part in path[len(original) :].strip("/").split("/")[:-1]:
         here = f"{here}/{part}"
@@ -114,13 +126,11 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
     os.makedirs(f"{root}/usr", exist_ok=True)
     if _overlay("/usr", f"{root}/usr", layers, writable):
         for point in syscalls.submounts("/usr"):
-            if not os.path.isdir(point) or not _overlay(point, root + point, layers, writable):
-                syscalls.bind(point, root + point, readonly=True)
+            # Overlays stack only two deep. On a host that is itself a container, our /usr/bin is the second.
+            if not os.path.isdir(point) or not _overlay(point, inside(root, point), layers, writable):
+                _show_read_only(root, point, writable)
     else:
-        syscalls.bind("/usr", f"{root}/usr", readonly=True)
-        for path in writable:
-            if path.startswith("/usr/"):
-                _skeleton(root, "/usr", path)
+        _show_read_only(root, "/usr", writable)
     os.makedirs(f"{root}/etc", exist_ok=True)
     for name in SHARED_ETC:
         if os.path.exists(f"/etc/{name}") and not os.path.lexists(f"{root}/etc/{name}"):
@@ -214,14 +224,17 @@ def _lay_catalogue_image(spec: dict[str, Any]) -> None:
     write_files(root, tree["files"])
 
 
-def build_for_pause(link: str) -> None:
-    """Change to a root with nothing but the system directories and /pause, which leads where `link` does."""
-    program = os.readlink(link)
-    root = os.path.dirname(link)
+def build_for_pause(program: str) -> None:
+    """Change to a root with nothing but the system directories and a copy of `program` at /pause."""
+    with open(program, "rb") as file:
+        content = file.read()
+    root = os.path.dirname(program)
     syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
     syscalls.mount("tmpfs", root, "tmpfs", 0, "mode=755")
     _share_directories(root, host_paths.SYSTEM_DIRECTORIES)
-    os.symlink(program, f"{root}/pause")
+    with open(f"{root}/pause", "wb") as file:
+        file.write(content)
+    os.chmod(f"{root}/pause", 0o755)
     syscalls.remount_readonly(root)
     syscalls.pivot_root(root)
 

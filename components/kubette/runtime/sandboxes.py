@@ -14,7 +14,7 @@ from typing import Any
 from kubette.component_base import logs, pod_announcement
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
-from kubette.runtime import launch_spec, records, syscalls, sysctls, units
+from kubette.runtime import launch_spec, pause_executable, records, syscalls, sysctls, units
 from kubette.runtime.errors import CriError
 from kubette.runtime.pod_network import PodNetwork
 from kubette.stdx import clock, files
@@ -23,17 +23,16 @@ log = logs.logger(__name__)
 
 SANDBOXES_MAX = 1000
 SHM_BYTES = 64 << 20  # docker's and containerd's default
-# A program that does nothing but wait for input, under any Linux; the second where `cat` is one name of a multi-call program.
-PAUSE_PROGRAMS = ("/usr/bin/cat", "/bin/cat", "/bin/dash", "/bin/sh")
 _CREATE_FAILED = "failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed"
 
 
-def pause_program() -> str:
-    for path in PAUSE_PROGRAMS:
-        real = os.path.realpath(path)
-        if os.access(real, os.X_OK) and os.path.basename(real) in ("cat", "dash", "bash", "sh"):
-            return real
-    raise CriError("UNKNOWN", "failed to create containerd task: this machine has neither cat nor a shell to play pause")
+def pause_program(directory: Path = Path("/run")) -> str:
+    """Return the path of the pause program in `directory`, and write it there if it is missing."""
+    path = directory / "pause"
+    if not path.exists():
+        directory.mkdir(parents=True, exist_ok=True)
+        files.write_atomic(path, pause_executable.for_processor(os.uname().machine), 0o755)
+    return str(path)
 
 
 class Sandboxes:
@@ -133,7 +132,7 @@ class Sandboxes:
             shm = Path(self.shm(sandbox))
             shm.mkdir(parents=True, mode=0o1777)
             syscalls.mount("shm", str(shm), "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC, f"mode=1777,size={SHM_BYTES}")
-        (bundle / "pause").symlink_to(pause_program())
+        (bundle / "pause").symlink_to(pause_program(self._settings.cri_state))
         places = {name: str(bundle / name) for name in ("pause", "pid_file", "error_file")}
         spec = launch_spec.sandbox(config, status.network_namespace or None, self.hostname(sandbox), places)
         for name in spec["sysctls"]:

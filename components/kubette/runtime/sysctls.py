@@ -5,7 +5,9 @@ import os
 from collections.abc import Iterator
 
 from kubette.runtime import syscalls
+from kubette.stdx import id_maps
 
+_PING_GROUPS = "sys/net/ipv4/ping_group_range"
 _OF_IPC = (
     "kernel.msgmax",
     "kernel.msgmnb",
@@ -33,12 +35,25 @@ def refusal(name: str, namespaces: dict[str, str | None]) -> str:
 def write(name: str, value: str) -> None:
     """Set a sysctl of the calling process's namespaces. Raises OSError."""
     path = "sys/" + name.replace(".", "/")
+    if path == _PING_GROUPS and not id_maps.is_whole():
+        value = _existing_groups(value)
     with _open_proc(path) as proc:
         fd = os.open(path, os.O_WRONLY, dir_fd=proc)
         try:
             os.write(fd, value.encode())
         finally:
             os.close(fd)
+
+
+def _existing_groups(value: str) -> str:
+    """Cut a range of groups down to those that exist here. The kernel refuses a range whose end is not mapped."""
+    ends = value.split()
+    if len(ends) != 2 or not all(end.isdecimal() for end in ends):
+        return value
+    lowest, highest = map(int, ends)
+    if lowest > highest:
+        return value
+    return "{} {}".format(*id_maps.narrowed(lowest, highest, id_maps.read("gid_map")))
 
 
 @contextlib.contextmanager

@@ -1,18 +1,42 @@
 """Which user and group numbers there are: an ordinary user's namespaces may have but one."""
 
 import zlib
+from typing import NamedTuple
 
 NOBODY = 65534
+
+
+class Extent(NamedTuple):
+    """A line of uid_map or gid_map."""
+
+    first: int
+    first_outside: int
+    length: int
+
+
+def read(map_name: str) -> list[Extent]:
+    with open(f"/proc/self/{map_name}", "rb", buffering=0) as file:
+        return [Extent(*map(int, line.split())) for line in file.read().splitlines()]
 
 
 def is_mapped(number: int, map_name: str = "uid_map") -> bool:
     """Whether a process here can be, or a file belong to, this number; `map_name` is uid_map or gid_map."""
     try:
-        with open(f"/proc/self/{map_name}", "rb", buffering=0) as file:
-            ranges = [tuple(int(word) for word in line.split()) for line in file.read().splitlines()]
+        extents = read(map_name)
     except OSError:
         return True
-    return any(first <= number < first + count for first, _, count in ranges)
+    return any(extent.first <= number < extent.first + extent.length for extent in extents)
+
+
+def narrowed(lowest: int, highest: int, extents: list[Extent]) -> tuple[int, int]:
+    """Return the part of a range of ids that the kernel accepts: its ends are mapped, and in order outside too."""
+    inside = [each for each in sorted(extents) if each.first <= highest and lowest < each.first + each.length]
+    if not inside:
+        # Processes that ask for these ids run as root's here.
+        return 0, 0
+    start = inside[0]
+    end = [each for each in inside if each.first_outside >= start.first_outside][-1]
+    return max(lowest, start.first), min(highest, end.first + end.length - 1)
 
 
 def nearest(number: int, map_name: str = "uid_map") -> int:

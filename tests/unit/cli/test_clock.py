@@ -10,6 +10,7 @@ from cryptography import x509
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness import debian_images
 from kubette.cli.__main__ import main
 from kubette.cluster.clock import certificates, spans
 from kubette.cluster.clock.api import ClusterClock
@@ -117,6 +118,13 @@ def test_any_text_is_a_span_or_refused_in_one_way(text: str) -> None:
 )
 def test_date_tells_the_clusters_time_unless_it_is_asked_for_another(words: list[str], printed: str) -> None:
     assert subprocess.check_output(["date", *date.arguments("date", words, 2e9)], text=True).strip() == printed
+
+
+@pytest.mark.parametrize(("words", "printed"), [(["-u", "+%F %T"], "2033-05-18 03:33:20"), (["-ud", "@0", "+%F"], "1970-01-01")])
+def test_the_date_of_busybox_gets_whole_seconds(tmp_path: Path, words: list[str], printed: str) -> None:
+    program = tmp_path / "date"
+    program.symlink_to(debian_images.busybox_program())
+    assert subprocess.check_output([program, *date.arguments(str(program), words, 2e9 + 0.5)], text=True).strip() == printed
 
 
 @pytest.mark.slow

@@ -56,7 +56,7 @@ class Session:
         """
         admin = f"/{self.cluster.admin_kubeconfig}"
         shell = f"[ -e ~/.kube/config ] || [ ! -e {admin} ] || export KUBECONFIG={admin}\n{shell}"
-        return on_machines.run(init_pid(self.cluster.name, self.machine(at)), ["/bin/bash", "-c", shell], timeout_s)
+        return on_machines.run(init_pid(self.cluster.name, self.machine(at)), ["bash", "-c", shell], timeout_s)
 
     def machine(self, at: str) -> str:
         return at or self.cluster.control_planes[0].name

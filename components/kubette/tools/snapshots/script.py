@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from kubette.cluster.access.calls import Programs
+from kubette.machines import enter
 from kubette.tools.snapshots.lines import Call, Line, Until
 
 PAUSE_S = 0.05
@@ -26,7 +27,7 @@ def carry_out(lines: Sequence[Line], programs: Programs) -> int:
         servers: list[tuple[subprocess.Popen[bytes], str]] = []
         for line in lines:
             if isinstance(line, str):
-                code = subprocess.run(["/bin/bash", "-euc", line], check=False).returncode
+                code = subprocess.run([enter.login_shell(), "-euc", line], check=False).returncode
             elif isinstance(line, Call):
                 code = programs.call(line.words, line.into)
             elif isinstance(line, Until):

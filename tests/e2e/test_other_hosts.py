@@ -1,0 +1,43 @@
+"""Clusters on hosts that are laid out otherwise than Debian."""
+
+import time
+
+import pytest
+
+from harness import debian_images, other_hosts
+
+pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "nsenter", "pivot_root")]
+
+POD = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "shell"},
+    "spec": {
+        "shareProcessNamespace": True,
+        "containers": [{"name": "shell", "image": "busybox", "command": ["sleep", "600"]}],
+    },
+}
+
+
+@pytest.fixture(params=["BUSYBOX", "NIXOS"])
+def elsewhere(request, new_cluster, tmp_path):
+    changes = getattr(other_hosts, request.param)
+    with other_hosts.rearranged(changes, tmp_path, debian_images.busybox_program()) as enter:
+        cluster = new_cluster(request.param.lower(), as_user=enter)
+        yield cluster
+        cluster.remove()
+        cluster.as_user = ()
+
+
+def test_pods_run_and_machines_have_their_units_and_commands(elsewhere):
+    elsewhere.up("--workers=0")
+    elsewhere.kubectl.apply(POD)
+    elsewhere.kubectl.wait("condition=Ready", "pod/shell")
+    assert elsewhere.kubectl.exec("shell", "cat /proc/1/cmdline") == "/pause\0"
+    assert "ExecStart" in elsewhere.on("controlplane", "cat /usr/lib/systemd/system/kubelet.service")
+    for name in ("reboot", "poweroff", "service"):
+        assert "kubette" in elsewhere.on("controlplane", f"cat $(which {name})")
+    elsewhere("clock", "+10h")
+    lead_h = (int(elsewhere.on("controlplane", "date", "+%s")) - time.time()) / 3600
+    assert round(lead_h) == 10
+    elsewhere("backup", str(elsewhere.directory / "backup.db"))
