@@ -16,11 +16,14 @@ def flags() -> FlagSet:
     flag_set = common_flags.flag_set("doctor", "Find what is wrong with a cluster, the reason, and what to do about it.")
     flag_set.string("output", "", "Output format: json.", shorthand="o")
     flag_set.bool("list", False, "List the conditions that are looked for.")
+    flag_set.bool("host", False, "Check which features work on this computer. Without a cluster this is the default.")
+    flag_set.bool("apparmor-profile", False, "Print an AppArmor profile that lets kubette make user namespaces.")
     return flag_set
 
 
 def run(options: Any) -> int:
-    from kubette.machines import layout, spec
+    from kubette.component_base import interpreter
+    from kubette.machines import apparmor, layout, spec
     from kubette.stdx.tables import table
     from kubette.tools.doctor import conditions, finding, gather, report
 
@@ -29,11 +32,24 @@ def run(options: Any) -> int:
     if options.list:
         print(table(report.known(conditions.TABLE)))
         return 0
+    if options.apparmor_profile:
+        print(apparmor.profile(interpreter.installed_program("kubette", "kubette").resolve()), end="")
+        return 0
     spec.check_name(options.name)
     place = layout.of(options.name)
+    if options.host or not (place.exists() or "name" in options.changed or layout.clusters()):
+        return _check_host(as_json=options.output == "json")
     findings = finding.examine(gather.gather(place, place.load()), conditions.TABLE)
     if options.output == "json":
         print(json.dumps(report.document(options.name, findings), indent=2))
     else:
         print(report.text(options.name, findings, len(conditions.TABLE)))
     return 1 if finding.faults(findings) else 0
+
+
+def _check_host(as_json: bool) -> int:
+    from kubette.tools.doctor import host
+
+    verdicts = host.examine()
+    print(json.dumps(host.document(verdicts), indent=2) if as_json else host.text(verdicts))
+    return 0 if verdicts[0].works else 1

@@ -10,10 +10,15 @@ import functools
 import os
 import platform
 import pwd
+import re
 import shutil
 import socket
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
+
+from kubette.component_base import interpreter
+from kubette.machines import apparmor
 
 CLONE_NEWTIME, CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x80, 0x20000, 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x10000000, 0x20000000, 0x40000000
@@ -149,7 +154,7 @@ def _subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | N
             names = {str(uid), pwd.getpwuid(uid).pw_name}
         except (OSError, KeyError):
             return None
-        parts = (line.split(":") for line in lines if line.count(":") == 2)
+        parts = (line.split(":") for line in lines if re.fullmatch(r"[^:]+:\d+:\d+\s*", line))
         fitting = [(int(start), int(count)) for name, start, count in parts if name in names and int(count) >= SUBORDINATE_IDS_MIN]
         if not fitting:
             return None
@@ -181,8 +186,8 @@ def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: 
     return go
 
 
-def probe() -> str:
-    """Whether this user can make machines here: tries, in a child, what a machine needs. Answers "" or what is forbidden, with the remedy."""
+def try_inside(work: Callable[[], str]) -> str:
+    """Call `work` in a child that has namespaces like a machine's. Return its result, or the error that it met."""
     read, write = os.pipe()
     child = os.fork()
     if child == 0:
@@ -191,16 +196,30 @@ def probe() -> str:
                 enter_user_namespace()
             unshare(CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWPID)
             make_mounts_private()
-            mount("none", "/tmp", "tmpfs")
-        except OSError as error:
-            os.write(write, str(error.strerror or error).encode())
+            os.write(write, work().encode())
+        except Exception as error:
+            os.write(write, str(getattr(error, "strerror", None) or error).encode())
         finally:
             os._exit(0)
     os.close(write)
-    with os.fdopen(read) as answers:
-        refusal = answers.read()
+    with os.fdopen(read) as results:
+        result = results.read()
     os.waitpid(child, 0)
-    return explain_refusal(refusal, read_switches(), os.geteuid() == 0) if refusal else ""
+    return result
+
+
+def probe() -> str:
+    """Try what a machine needs. Return what is forbidden, with the remedy, or an empty string."""
+
+    def mount_something() -> str:
+        mount("none", "/tmp", "tmpfs")
+        return ""
+
+    refusal = try_inside(mount_something)
+    if not refusal:
+        return ""
+    program = interpreter.installed_program("kubette", "kubette")
+    return explain_refusal(refusal, read_switches(), os.geteuid() == 0, str(program))
 
 
 SWITCHES = ("kernel/unprivileged_userns_clone", "user/max_user_namespaces", "kernel/apparmor_restrict_unprivileged_userns")
@@ -212,10 +231,17 @@ def read_switches() -> dict[str, str]:
     for name in SWITCHES:
         with contextlib.suppress(OSError):
             found[name] = Path("/proc/sys", name).read_text().strip()
+    with contextlib.suppress(OSError):
+        found["apparmor_profile"] = Path("/proc/self/attr/apparmor/current").read_text().strip()
     return found
 
 
-def explain_refusal(refusal: str, switches: dict[str, str], is_root: bool) -> str:
+def _is_confined_on_host(profile: str) -> bool:
+    """Return whether AppArmor enforces a profile that is not a container engine's."""
+    return profile.endswith("(enforce)") and not profile.startswith(("docker-", "containers-", "cri-", "lxc-"))
+
+
+def explain_refusal(refusal: str, switches: dict[str, str], is_root: bool, program: str = "kubette") -> str:
     """What forbids machines on this host, and how to allow them. `refusal` is the failed call."""
     if is_root:
         cause = "root here lacks capabilities (this looks like a container)"
@@ -226,7 +252,11 @@ def explain_refusal(refusal: str, switches: dict[str, str], is_root: bool) -> st
         cause, remedy = "kernel.unprivileged_userns_clone is 0", "sudo sysctl -w kernel.unprivileged_userns_clone=1"
     elif switches.get("kernel/apparmor_restrict_unprivileged_userns") == "1":
         cause = "AppArmor restricts user namespaces (kernel.apparmor_restrict_unprivileged_userns is 1)"
-        remedy = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
+        for_all = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
+        remedy = f"`{apparmor.install_command(program)}` for kubette alone, or `{for_all}` for every program"
+    elif _is_confined_on_host(switches.get("apparmor_profile", "")):
+        cause = f"this process runs under the AppArmor profile {switches['apparmor_profile']}"
+        remedy = apparmor.install_command(program)
     else:
         cause = "user namespaces are forbidden here (a container's seccomp profile, or a kernel without CONFIG_USER_NS)"
         remedy = "run on the host itself, or start the container with --security-opt seccomp=unconfined, or run as root"

@@ -1,0 +1,124 @@
+"""Which features of kubette work on this host for this user, and what would enable the others."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from kubette.machines import programs, real_node
+from kubette.oci import network
+from kubette.stdx import system_trust
+from kubette.tools.doctor import host_trials
+
+
+@dataclass(frozen=True, slots=True)
+class Feature:
+    name: str
+    trial: Callable[[], str]
+    without: str  # what happens where it does not work
+    remedy: str = ""  # empty where the trial's own message has one
+    needs_machines: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    name: str
+    works: bool
+    cause: str = ""
+    without: str = ""
+    remedy: str = ""
+
+
+MACHINES = Feature("machines", host_trials.machines, "No cluster can start.", needs_machines=False)
+_LOAD_NF_TABLES = "Load the module with `sudo modprobe nf_tables`, or use a kernel that has"
+FEATURES = (
+    MACHINES,
+    Feature(
+        "several users",
+        host_trials.several_users,
+        "All users of a container are one user to the kernel. Service meshes that match on a user ID cannot work.",
+        "Install newuidmap (package uidmap or shadow), and give this user 65536 IDs in /etc/subuid and /etc/subgid.",
+    ),
+    Feature(
+        "resource limits",
+        host_trials.resource_limits,
+        "Limits of CPU, memory and processes have no effect.",
+        "With cgroup v2 and systemd, start the cluster with `systemd-run --user --scope kubette up`. Otherwise start it as root.",
+    ),
+    Feature(
+        "image layers",
+        host_trials.image_layers,
+        "Each container gets a copy of its image, which takes time and space.",
+        "Use Linux 5.11 or later, and put KUBETTE_HOME on a local file system that is not an overlay.",
+    ),
+    Feature(
+        "network policies",
+        host_trials.packet_filter,
+        "Network policies have no effect, and kube-proxy relays connections in user space.",
+        f"{_LOAD_NF_TABLES} CONFIG_NF_TABLES.",
+    ),
+    Feature(
+        "network faults",
+        host_trials.bridge_filter,
+        "`kubette chaos partition` and `kubette chaos link` fail.",
+        f"{_LOAD_NF_TABLES} CONFIG_NF_TABLES_BRIDGE.",
+    ),
+    Feature(
+        "disk faults",
+        host_trials.tracing,
+        "`kubette chaos disk` fails, and so do images that change their user where only one user ID is mapped.",
+        "Allow ptrace: kernel.yama.ptrace_scope must be less than 3, and no seccomp profile may deny it.",
+    ),
+    Feature(
+        "network",
+        lambda: "" if network.has_route() else "this computer has no route to any network",
+        "Pods run loaded images and stand-ins only.",
+        "Connect to a network, or bring images with `kubette load`.",
+        needs_machines=False,
+    ),
+    Feature(
+        "trusted certificates",
+        lambda: "" if system_trust.source() else "no bundle of CA certificates was found",
+        "Every pull from a public registry fails.",
+        "Install the package ca-certificates, or name a bundle with SSL_CERT_FILE.",
+        needs_machines=False,
+    ),
+    Feature(
+        "exercises",
+        lambda: "" if programs.host_program("bash") else "this host has no bash",
+        "`kubette lab` cannot prepare or check its exercises.",
+        "Install bash.",
+        needs_machines=False,
+    ),
+    Feature("containerd", real_node.refusal, "Clusters can use the embedded runtime only.", needs_machines=False),
+)
+
+
+def examine() -> list[Verdict]:
+    """Try each feature. The first verdict says whether a cluster can start at all. The process must have one thread."""
+    verdicts = [_judge(MACHINES)]
+    for feature in FEATURES[1:]:
+        if verdicts[0].works or not feature.needs_machines:
+            verdicts.append(_judge(feature))
+        else:
+            verdicts.append(Verdict(feature.name, False, "it cannot be tried until machines work"))
+    return verdicts
+
+
+def _judge(feature: Feature) -> Verdict:
+    cause = feature.trial()
+    if not cause:
+        return Verdict(feature.name, True)
+    return Verdict(feature.name, False, cause, feature.without, feature.remedy)
+
+
+def text(verdicts: Sequence[Verdict]) -> str:
+    lines = ["This computer can run a cluster." if verdicts[0].works else "This computer cannot run a cluster.", ""]
+    for verdict in verdicts:
+        lines.append(f"{'✓' if verdict.works else '✗'} {verdict.name}")
+        details = {"why:": verdict.cause, "so:": verdict.without, "do:": verdict.remedy}
+        lines += [f"    {label:5} {detail}" for label, detail in details.items() if detail]
+    return "\n".join(lines)
+
+
+def document(verdicts: Sequence[Verdict]) -> dict[str, Any]:
+    return {"canRunCluster": verdicts[0].works, "features": [asdict(verdict) for verdict in verdicts]}

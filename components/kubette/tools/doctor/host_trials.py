@@ -1,0 +1,98 @@
+"""Tries on this host what a cluster would do. Each trial returns why it failed, or an empty string.
+
+The trials run in a child process with namespaces of its own, so they leave nothing behind.
+"""
+
+import os
+import signal
+import tempfile
+from pathlib import Path
+
+from kubette.machines import cgroups, controllers, layout, namespaces, network
+from kubette.stdx import id_maps, nftables
+from kubette.tools.chaos import ptrace
+
+
+def machines() -> str:
+    return namespaces.probe() or namespaces.try_inside(_make_network)
+
+
+def _make_network() -> str:
+    from pyroute2.netlink.exceptions import NetlinkError
+
+    with network.open_netlink() as netlink:
+        for kind, details in (("bridge", {}), ("veth", {"peer": "peer0"})):
+            try:
+                netlink.link("add", ifname=f"{kind}0", kind=kind, **details)
+            except NetlinkError as error:
+                return f"the kernel cannot make a {kind} device ({os.strerror(error.code)}). To allow it: sudo modprobe {kind}"
+    return ""
+
+
+def several_users() -> str:
+    return namespaces.try_inside(lambda: "" if id_maps.is_mapped(id_maps.NOBODY) else "only one user ID is mapped")
+
+
+def resource_limits() -> str:
+    group = cgroups.make("doctor")
+    if group is None:
+        return "this user cannot make a cgroup"
+    try:
+        if controllers.hierarchies():
+            return "" if controllers.wanted(for_runc=False) else "only root can use the controllers of cgroup v1"
+        missing = [name for name in controllers.NEEDED if name not in controllers.handed_down(group)]
+        return f"these cgroup controllers are not delegated: {', '.join(missing)}" if missing else ""
+    finally:
+        cgroups.remove(group)
+
+
+def image_layers() -> str:
+    """The file system that counts is that of KUBETTE_HOME, which may not exist yet."""
+    home = layout.home()
+    existing = next(directory for directory in (home, *home.parents) if directory.is_dir())
+    try:
+        with tempfile.TemporaryDirectory(dir=existing) as directory:
+            return namespaces.try_inside(lambda: _mount_overlay(Path(directory)))
+    except OSError as error:
+        return f"cannot write to {existing}: {error.strerror}"
+
+
+def _mount_overlay(directory: Path) -> str:
+    os.chdir(directory)
+    for name in ("lower", "upper", "work", "root"):
+        os.mkdir(name)
+    options = "lowerdir=lower,upperdir=upper,workdir=work" + ("" if id_maps.is_whole() else ",userxattr")
+    namespaces.mount("overlay", "root", "overlay", 0, options)
+    return ""
+
+
+def packet_filter() -> str:
+    return namespaces.try_inside(nftables.refusal)
+
+
+def bridge_filter() -> str:
+    return namespaces.try_inside(_filter_bridge)
+
+
+def _filter_bridge() -> str:
+    batch = nftables.Batch("kubette-probe", nftables.BRIDGE)
+    batch.replace_table()
+    batch.hooked_chain("forward", nftables.FORWARD, 0)
+    batch.commit()
+    return ""
+
+
+def tracing() -> str:
+    return namespaces.try_inside(_trace_child)
+
+
+def _trace_child() -> str:
+    child = os.fork()
+    if child == 0:
+        signal.pause()
+        os._exit(0)
+    try:
+        ptrace.seize(child)
+    finally:
+        os.kill(child, signal.SIGKILL)
+    return ""
