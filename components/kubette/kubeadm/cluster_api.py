@@ -13,7 +13,7 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
 from kubette.kubeadm import dry_run
-from kubette.stdx import tasks
+from kubette.stdx import patience, tasks
 
 _KINDS = {
     res.kind: res
@@ -77,13 +77,12 @@ async def ensure_all(client: Client, bodies: list[dict[str, Any]]) -> None:
 
 async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TIMEOUT_S) -> T:
     """Repeat `work` while the API server is not there yet or refuses for now. Raises the last error."""
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
+    deadline = patience.Deadline(timeout_s)
     while True:
         try:
             return await work()
         except (*FAILURES, OSError, TimeoutError):
-            if loop.time() > deadline:
+            if deadline.has_passed():
                 raise
         await asyncio.sleep(_RETRY_PAUSE_S)
 
@@ -95,13 +94,12 @@ async def reachable(client: Client, timeout_s: float = _RETRY_TIMEOUT_S) -> dict
 
 async def _answered(work: Callable[[], Awaitable[T]], timeout_s: float) -> T:
     """Repeats what nobody answers, and only that. Raises TransportError in the end."""
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
+    deadline = patience.Deadline(timeout_s)
     while True:
         try:
             return await work()
         except TransportError:
-            if loop.time() > deadline:
+            if deadline.has_passed():
                 raise
         await asyncio.sleep(_RETRY_PAUSE_S)
 

@@ -11,6 +11,7 @@ from kubette.etcd_client.errors import EtcdError
 from kubette.kubeadm import timeouts
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
+from kubette.stdx import patience
 
 _ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 _PAUSE_S = 0.2
@@ -41,8 +42,7 @@ async def check_health(pki: Path, client: Client, timeout_s: float = _HEALTH_TIM
 
     While machines join, a member that has not started yet is one that is about to: nothing is said against it.
     """
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
+    deadline = patience.Deadline(timeout_s)
     while True:
         try:
             sick = await _sick(pki, await endpoints(client), joining)
@@ -50,7 +50,7 @@ async def check_health(pki: Path, client: Client, timeout_s: float = _HEALTH_TIM
             sick = [str(error)]
         if not sick:
             return
-        if loop.time() > deadline:
+        if deadline.has_passed():
             raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
         await asyncio.sleep(_PAUSE_S)
 
@@ -79,7 +79,7 @@ async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
 
 async def join(context: Context, client: Client) -> None:
     """Add this machine as a learner, start its etcd, promote it once it has caught up. Raises PhaseError."""
-    deadline = asyncio.get_running_loop().time() + context.timeouts["etcdAPICall"]
+    deadline = patience.Deadline(context.timeouts["etcdAPICall"])
     address = context.local.advertise_address
     urls = [url for url in await endpoints(client) if address not in url]
     if not urls:
@@ -95,7 +95,7 @@ async def join(context: Context, client: Client) -> None:
         await _promote(etcd, member_id, deadline)
 
 
-async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: float) -> tuple[int, dict[str, str]]:
+async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline) -> tuple[int, dict[str, str]]:
     """(member id, initial cluster). A member that an interrupted join left behind is used again."""
     while True:
         listed = await etcd.member_list()
@@ -106,7 +106,7 @@ async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: flo
                 added = await etcd.member_add([peer_url], is_learner=True)
             except EtcdError as error:
                 # One learner at a time, and only when the voters have been together for five seconds: another machine may have joined just now.
-                if asyncio.get_running_loop().time() > deadline:
+                if deadline.has_passed():
                     raise PhaseError("etcd-join", f"error adding a learner member: {error}") from error
                 await asyncio.sleep(_PAUSE_S)
                 continue
@@ -116,7 +116,7 @@ async def _add_learner(etcd: EtcdClient, peer_url: str, name: str, deadline: flo
         return own.ID, initial
 
 
-async def _promote(etcd: EtcdClient, member_id: int, deadline: float) -> None:
+async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
     while True:
         listed = await etcd.member_list()
         own = next((m for m in listed.members if member_id == m.ID), None)
@@ -128,7 +128,7 @@ async def _promote(etcd: EtcdClient, member_id: int, deadline: float) -> None:
             await etcd.member_promote(member_id)
             return
         except EtcdError as error:
-            if asyncio.get_running_loop().time() > deadline:
+            if deadline.has_passed():
                 raise PhaseError("etcd-join", f"error promoting the learner {member_id:x}: {error}") from error
         await asyncio.sleep(_PAUSE_S)
 
@@ -139,16 +139,16 @@ async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
         listed = await etcd.member_list()
         own = next((m for m in listed.members if any(peer_address in url for url in m.peerURLs)), None)
         if own is not None and len(listed.members) > 1:
-            await _remove(etcd, own.ID, asyncio.get_running_loop().time() + _LEAVE_TIMEOUT_S)
+            await _remove(etcd, own.ID, patience.Deadline(_LEAVE_TIMEOUT_S))
 
 
-async def _remove(etcd: EtcdClient, member_id: int, deadline: float) -> None:
+async def _remove(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
     while True:
         try:
             await etcd.member_remove(member_id)
             return
         except EtcdError as error:
             # Members that have only just found each other again do not let one go yet.
-            if error.message != UNHEALTHY[1] or asyncio.get_running_loop().time() > deadline:
+            if error.message != UNHEALTHY[1] or deadline.has_passed():
                 raise
         await asyncio.sleep(_PAUSE_S)

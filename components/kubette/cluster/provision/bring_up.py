@@ -6,7 +6,7 @@ import hashlib
 import secrets
 import socket
 import string
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import yaml
 
@@ -16,7 +16,7 @@ from kubette.cluster.errors import PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import default_storage, external_etcd, kubeadm_config, leader_leases, readiness, tree_writer
 from kubette.cluster.provision.hard_way_files import Tree
-from kubette.machines import client, clocks, launch, layout, spec
+from kubette.machines import client, clocks, launch, layout, processes, spec
 from kubette.stdx import go_yaml
 
 READY_TIMEOUT_S = 240.0
@@ -123,11 +123,15 @@ class BringUp:
                 self._pids[status["name"]] = status["pid"]
                 self._started[status["name"]] = clocks.read(self._place, status["name"]).wall_at(status["startedAt"])  # as its leases tell it
 
+    def _processes(self) -> Iterator[int]:
+        for init_pid in self._pids.values():
+            yield from processes.of_machine(init_pid)
+
     def _wait_api(self) -> None:
         with self._progress.phase("Starting the control plane"):
-            failure = readiness.wait_api(self._place.kubeconfig, API_TIMEOUT_S)
+            failure = readiness.wait_api(self._place.kubeconfig, API_TIMEOUT_S, self._processes)
             if failure:
-                raise PhaseError("kube-apiserver", f"the API server did not answer within {API_TIMEOUT_S:.0f} s: {failure}", [])
+                raise PhaseError("kube-apiserver", f"the API server did not answer in time: {failure}", [])
             leader_leases.release(self._place.kubeconfig, self._started)
 
     def _wait_runtimes(self) -> None:
@@ -208,11 +212,12 @@ class BringUp:
 
     def _wait_ready(self) -> None:
         with self._progress.phase("Waiting for the nodes to be Ready"):
-            missing = readiness.wait_nodes(self._place.kubeconfig, {m.name: self._started[m.name] for m in self.cluster.nodes}, READY_TIMEOUT_S)
+            started = {m.name: self._started[m.name] for m in self.cluster.nodes}
+            missing = readiness.wait_nodes(self._place.kubeconfig, started, READY_TIMEOUT_S, self._processes)
             if missing:
                 raise PhaseError(
                     f"kubelet on {missing[0]}",
-                    f"nodes not Ready within {READY_TIMEOUT_S:.0f} s: {', '.join(missing)}",
+                    f"nodes not Ready in time: {', '.join(missing)}",
                     journal.tail(self._place.machine_root(missing[0]), "kubelet"),
                 )
 

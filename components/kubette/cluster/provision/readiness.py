@@ -1,4 +1,7 @@
-"""Waiting for a cluster: until its API answers, and until every node is Ready *now* (a node that lost power still says Ready for a while)."""
+"""Waiting for a cluster: until its API answers, and until every node is Ready *now* (a node that lost power still says Ready for a while).
+
+The limits stretch while one of the given processes is working: see `stdx.patience`.
+"""
 
 import asyncio
 import datetime
@@ -8,7 +11,7 @@ from typing import Any
 
 from kubette.client import reflector, resources, rest
 from kubette.client.kubeconfig import from_file
-from kubette.stdx import tasks
+from kubette.stdx import patience, tasks
 
 LEASE_NAMESPACE = "kube-node-lease"
 API_PAUSE_S = 0.1
@@ -40,7 +43,7 @@ def is_ready(node: dict[str, Any] | None, lease: dict[str, Any] | None, since: f
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
 
-async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float) -> list[str]:
+async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes) -> list[str]:
     changed = asyncio.Event()
     nodes, leases = _Mirror(changed.set), _Mirror(changed.set)
 
@@ -51,7 +54,7 @@ async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: floa
         scope.start(reflector.Reflector(api, resources.NODES, nodes).run())
         scope.start(reflector.Reflector(api, resources.LEASES, leases, namespace=LEASE_NAMESPACE).run())
         try:
-            async with asyncio.timeout(timeout_s):
+            async with patience.timeout(timeout_s, processes):
                 while waiting():
                     await changed.wait()
                     changed.clear()
@@ -60,15 +63,15 @@ async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: floa
         return waiting()
 
 
-def wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float) -> list[str]:
+def wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes = tuple) -> list[str]:
     """Wait until every node named in `since` is Ready and has been alive since then; answers those that are not in time."""
-    return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s))
+    return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes))
 
 
-async def _wait_api(kubeconfig: Path, timeout_s: float) -> str:
+async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:
     last = "no answer"
     try:
-        async with asyncio.timeout(timeout_s), rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api:
+        async with patience.timeout(timeout_s, processes), rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api:
             while True:
                 try:
                     await api.list(resources.NODES, limit=1)
@@ -80,6 +83,6 @@ async def _wait_api(kubeconfig: Path, timeout_s: float) -> str:
         return last
 
 
-def wait_api(kubeconfig: Path, timeout_s: float) -> str:
+def wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes = tuple) -> str:
     """Wait until the API answers its administrator; answers "" or the last failure."""
-    return asyncio.run(_wait_api(kubeconfig, timeout_s))
+    return asyncio.run(_wait_api(kubeconfig, timeout_s, processes))

@@ -26,7 +26,7 @@ from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.kubeadm.phases import certs, control_plane, kubeconfig, kubelet_start, preflight, upload, wait_control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import files, go_yaml
+from kubette.stdx import files, go_yaml, patience
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
@@ -232,7 +232,7 @@ async def _wait_bootstrap(context: Context) -> None:
     context.say("[kubelet-start] Waiting for the kubelet to perform the TLS Bootstrap")
     path = context.kubernetes_dir / "kubelet.conf"
     try:
-        async with asyncio.timeout(context.timeouts["tlsBootstrap"]):
+        async with patience.timeout(context.timeouts["tlsBootstrap"]):
             while not path.exists():  # noqa: ASYNC110 - another process makes the file; it appears once
                 await asyncio.sleep(_PAUSE_S)
     except TimeoutError:

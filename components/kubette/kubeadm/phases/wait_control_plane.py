@@ -11,7 +11,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
 from kubette.kubeadm import timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, patience
 
 _PAUSE_S = 0.1  # there is no event to wait for: a server that is not there yet cannot be subscribed to
 _REQUEST_TIMEOUT_S = 5.0
@@ -52,11 +52,12 @@ def health_url(component: str, command: Sequence[str]) -> str:
 async def _until_healthy(context: Context, prefix: str, name: str, url: str, limit_s: float, unhealthy: Callable[[str, int], str]) -> str:
     """Nothing, or why it is not; `unhealthy` has the words for an error or a status."""
     started, reason = time.monotonic(), ""
+    deadline = patience.Deadline(limit_s)
     server, _, path = url.rpartition("/")
     # The certificate is not verified, as upstream does not: this asks for health, it sends no secret.
     transport = Transport(ClientConfig(server, insecure_skip_tls_verify=True))
     try:
-        while not reason or time.monotonic() < started + limit_s:
+        while not reason or not deadline.has_passed():
             try:
                 async with await transport.send("GET", f"/{path}", timeout_s=_REQUEST_TIMEOUT_S) as response:
                     if response.status == 200:

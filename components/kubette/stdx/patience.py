@@ -1,0 +1,72 @@
+"""Time limits that follow progress, for the waits while a cluster starts.
+
+A start that takes long on a slow or busy computer must not fail, but a start that is stuck must.
+The awaited processes tell the two apart: on a slow computer they run, or wait for a processor or a disk.
+So the time in which one of them does that counts for little.
+"""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import AsyncIterator, Callable, Iterable
+
+SAMPLE_PERIOD_S = 1.0
+# A wait ends at the latest after this many times its limit, because a process may be busy in vain.
+STRETCH_MAX = 20
+_WORKING_STATES = (b"R", b"D")
+
+Processes = Callable[[], Iterable[int]]
+
+
+def visible_processes() -> list[int]:
+    """Return all processes in /proc. On a machine, these are the machine's own."""
+    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
+
+
+def _is_working(pid: int) -> bool:
+    try:
+        with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
+            return file.read().rpartition(b") ")[2][:1] in _WORKING_STATES
+    except OSError:
+        return False
+
+
+class Deadline:
+    """A limit for a loop that asks again and again. It uses the clock of the running event loop."""
+
+    def __init__(self, limit_s: float, processes: Processes = visible_processes) -> None:
+        self._left_s = limit_s
+        self._processes = processes
+        self._now = asyncio.get_running_loop().time
+        self._sampled_at = self._now()
+
+    def has_passed(self) -> bool:
+        elapsed_s = self._now() - self._sampled_at
+        if elapsed_s < SAMPLE_PERIOD_S:
+            return elapsed_s > self._left_s
+        is_working = any(_is_working(pid) for pid in self._processes() if pid != os.getpid())
+        self._left_s -= elapsed_s / STRETCH_MAX if is_working else elapsed_s
+        self._sampled_at += elapsed_s
+        return self._left_s < 0
+
+
+@contextlib.asynccontextmanager
+async def timeout(limit_s: float, processes: Processes = visible_processes) -> AsyncIterator[None]:
+    """Like `asyncio.timeout`, with a limit that follows progress."""
+    loop = asyncio.get_running_loop()
+    deadline = Deadline(limit_s, processes)
+    period_s = min(limit_s, SAMPLE_PERIOD_S)
+
+    def check() -> None:
+        nonlocal timer
+        if deadline.has_passed():
+            scope.reschedule(loop.time())
+        else:
+            timer = loop.call_later(period_s, check)
+
+    async with asyncio.timeout(None) as scope:
+        timer = loop.call_later(period_s, check)
+        try:
+            yield
+        finally:
+            timer.cancel()
