@@ -1,0 +1,100 @@
+"""The Debian systems that the hosts are made from. Each is built once with debootstrap and kept in the cache."""
+
+import hashlib
+import os
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from emulated_hosts.commands import run
+
+COMMON_PACKAGES = ("python3-venv", "busybox-static", "kmod", "procps", "uidmap", "ca-certificates")
+SYSTEMD_PACKAGES = ("systemd-sysv", "udev", "dbus", "dbus-user-session", "libpam-systemd")
+
+
+@dataclass(frozen=True)
+class Architecture:
+    debian: str
+    machine: str  # as `uname -m` prints it
+    qemu_flags: tuple[str, ...]
+    console: str
+
+    @property
+    def is_foreign(self) -> bool:
+        return self.machine != os.uname().machine
+
+
+# These processors are the oldest that the wheels support. Newer ones have features that are slow to emulate.
+AMD64 = Architecture("amd64", "x86_64", ("-machine", "q35", "-cpu", "Westmere"), "ttyS0")
+ARM64 = Architecture("arm64", "aarch64", ("-machine", "virt", "-cpu", "cortex-a72"), "ttyAMA0")
+
+
+@dataclass(frozen=True)
+class System:
+    suite: str
+    python: str
+    architecture: Architecture
+    packages: tuple[str, ...]
+
+    @property
+    def has_systemd(self) -> bool:
+        return "systemd-sysv" in self.packages
+
+    @property
+    def cache_name(self) -> str:
+        digest = hashlib.sha256(" ".join(self.packages).encode()).hexdigest()[:8]
+        return f"{self.suite}-{self.architecture.debian}-{digest}"
+
+
+DEBIAN_12 = System("bookworm", "3.11", AMD64, (*COMMON_PACKAGES, *SYSTEMD_PACKAGES))
+DEBIAN_13 = System("trixie", "3.13", AMD64, (*COMMON_PACKAGES, *SYSTEMD_PACKAGES, "apparmor", "rust-coreutils"))
+DEBIAN_13_ARM64 = System("trixie", "3.13", ARM64, COMMON_PACKAGES)
+
+
+def build(system: System, cache: Path) -> Path:
+    """Return the system's root directory in the cache, and build it first if it is not there."""
+    root = cache / system.cache_name
+    if root.exists():
+        return root
+    partial = root.with_suffix(".partial")
+    shutil.rmtree(partial, ignore_errors=True)
+    packages = ",".join([*system.packages, f"linux-image-{system.architecture.debian}"])
+    flags = ["--variant=minbase", f"--arch={system.architecture.debian}", f"--include={packages}"]
+    if system.has_systemd:
+        # The kernel's package would build a large initial RAM disk. We boot with a small one of our own.
+        run(["unshare", "--mount", "debootstrap", *flags, system.suite, partial], {"INITRD": "No"})
+    else:
+        run(["debootstrap", "--foreign", *flags, system.suite, partial])
+        _unpack_packages(partial, system)
+    shutil.rmtree(partial / "var/cache/apt/archives")
+    partial.rename(root)
+    return root
+
+
+def _unpack_packages(root: Path, system: System) -> None:
+    """Unpack the packages without their install scripts, which cannot run on another architecture."""
+    for package in sorted((root / "var/cache/apt/archives").glob("*.deb")):
+        with subprocess.Popen(["dpkg-deb", "--fsys-tarfile", package], stdout=subprocess.PIPE) as archive:
+            subprocess.run(["tar", "-x", "--keep-directory-symlink", "-C", root], stdin=archive.stdout, check=True)
+    for name in ("passwd", "group"):
+        shutil.copy(root / f"usr/share/base-passwd/{name}.master", root / "etc" / name)
+    run(["depmod", "--basedir", root, kernel_release(root)])
+    library = f"/usr/lib/python{system.python}"
+    run_inside(root, system, ["/usr/bin/python3", "-m", "compileall", "-q", library])
+
+
+def kernel_release(root: Path) -> str:
+    (kernel,) = (root / "boot").glob("vmlinuz-*")
+    return kernel.name.removeprefix("vmlinuz-")
+
+
+def run_inside(root: Path, system: System, command: list[str]) -> str:
+    """Run one of the system's programs in its root directory. A foreign program must not start another one."""
+    if not system.architecture.is_foreign:
+        return run(["chroot", root, *command])
+    emulator = f"qemu-{system.architecture.machine}-static"
+    shutil.copy(f"/usr/bin/{emulator}", root / emulator)
+    output = run(["chroot", root, f"/{emulator}", *command])
+    (root / emulator).unlink()
+    return output
