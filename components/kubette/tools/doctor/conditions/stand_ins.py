@@ -5,7 +5,10 @@ from collections.abc import Iterator
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, Condition, Seen
 
-_REMEDY = "load the real image with kubette load FILE, or bring the cluster online with kubette up --offline=false; then delete the pod"
+_REMEDY = (
+    "get the real image with kubette load FILE, or connect the host "
+    "(an offline cluster also needs kubette down && kubette up --offline=false); then delete the pod"
+)
 
 
 def running(facts: Facts) -> Iterator[Seen]:
