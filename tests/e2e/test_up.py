@@ -43,6 +43,7 @@ def test_each_phase_is_one_line_with_its_time(style: str, cluster: Cluster) -> N
     for words in PHASES[style]:
         assert words in titles
     assert "kubectl get nodes" in cluster.up_output
+    assert cluster.up_output.count("are stand-ins") == 1
 
 
 def test_a_running_name_is_refused(cluster: Cluster) -> None:

@@ -28,7 +28,10 @@ def folders() -> list[str]:
     """What an environment of the cluster's has to name; empty when the one that runs will do."""
     found = personal_folders(sys.path, os.environ, site.getusersitepackages(), str(Path(kubette.__file__).parent.parent))
     strange = [hop for hop in interpreter.python_hops()[1:] if not interpreter.is_shown(hop)]
-    return found or ([folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)] if strange else [])
+    of_prefix = [folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)]
+    if found and sys.prefix != sys.base_prefix:
+        return [*found, *of_prefix]  # The dependencies may be in the virtual environment.
+    return found or (of_prefix if strange else [])
 
 
 def write(target: Path, named: Sequence[str]) -> Path:

@@ -30,7 +30,7 @@ def signature(method: ast.FunctionDef) -> str:
         text = f"{method.name}: {returns}"
     else:
         text = f"{method.name}({parameters}) -> {returns}"
-    return text.replace("builtins.", "")
+    return text.replace("builtins.", "").replace("=", " = ")
 
 
 def members(source: ast.ClassDef) -> Iterator[str]:
