@@ -4,31 +4,33 @@ Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit
 """
 
 import json
-from typing import Any
 
 from kubette.cli import common_flags
-from kubette.component_base.flags import FlagError, FlagSet
+from kubette.component_base import option
+from kubette.component_base.flags import FlagSet
 
 __path__: list[str] = []  # This was a package, and its modules stay importable: see moved.txt.
 
 
+class Options(common_flags.ClusterOptions):
+    output: str = common_flags.output()
+    list: bool = option.boolean(False, "List the conditions that are looked for.")
+    host: bool = option.boolean(False, "Check which features work on this computer. Without a cluster this is the default.")
+    apparmor_profile: bool = option.boolean(False, "Print an AppArmor profile that lets kubette make user namespaces.")
+
+
 def flags() -> FlagSet:
-    flag_set = common_flags.flag_set("doctor", "Find what is wrong with a cluster, the reason, and what to do about it.")
-    flag_set.string("output", "", "Output format: json.", shorthand="o")
-    flag_set.bool("list", False, "List the conditions that are looked for.")
-    flag_set.bool("host", False, "Check which features work on this computer. Without a cluster this is the default.")
-    flag_set.bool("apparmor-profile", False, "Print an AppArmor profile that lets kubette make user namespaces.")
-    return flag_set
+    description = "Find what is wrong with a cluster, the reason, and what to do about it."
+    return common_flags.flag_set("doctor", description, options=Options)
 
 
-def run(options: Any) -> int:
+def run(options: Options) -> int:
     from kubette.component_base import interpreter
     from kubette.machines import apparmor, layout, spec
     from kubette.stdx.tables import table
     from kubette.tools.doctor import conditions, finding, gather, report
 
-    if options.output not in ("", "json"):
-        raise FlagError(f'unable to match a printer suitable for the output format "{options.output}", allowed formats are: json')
+    common_flags.check_output(options.output)
     if options.list:
         print(table(report.known(conditions.TABLE)))
         return 0
