@@ -79,6 +79,8 @@ def _unpack_packages(root: Path, system: System) -> None:
             subprocess.run(["tar", "-x", "--keep-directory-symlink", "-C", root], stdin=archive.stdout, check=True)
     for name in ("passwd", "group"):
         shutil.copy(root / f"usr/share/base-passwd/{name}.master", root / "etc" / name)
+    certificates = [path.read_text() for path in sorted(root.glob("usr/share/ca-certificates/mozilla/*.crt"))]
+    (root / "etc/ssl/certs/ca-certificates.crt").write_text("".join(certificates))
     run(["depmod", "--basedir", root, kernel_release(root)])
     library = f"/usr/lib/python{system.python}"
     run_inside(root, system, ["/usr/bin/python3", "-m", "compileall", "-q", library])
