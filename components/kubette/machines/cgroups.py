@@ -56,7 +56,23 @@ def make(cluster: str) -> Path | None:
     if base is None:
         return None
     giving = [group for group in _ancestry(base) if "memory" in controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)]
-    return _make_in(giving[0] if giving else _own(base), cluster)
+    return _make_in(choose_parent(giving) if giving else _own(base), cluster)
+
+
+def choose_parent(candidates: list[Path]) -> Path:
+    """Return the first cgroup that can give its children every needed controller, or else the very first.
+
+    systemd turns the CPU controller on only where a unit asks for it, so we may have to do that ourselves.
+    """
+    for group in candidates:
+        missing = [name for name in controllers.NEEDED if name not in controllers.handed_down(group)]
+        if not set(missing) <= set((group / "cgroup.controllers").read_text().split()):
+            continue
+        with contextlib.suppress(OSError):
+            if missing:
+                (group / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in missing))
+            return group
+    return candidates[0]
 
 
 def _make_in(parent: Path, cluster: str) -> Path | None:

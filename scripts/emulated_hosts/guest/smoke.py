@@ -95,11 +95,12 @@ def a_pod_has_its_user_and_may_ping_and_write_to_its_claim() -> None:
         raise CheckError(f"ping_group_range is {lowest} {highest}")
 
 
-def a_memory_limit_holds_or_the_pod_is_warned() -> None:
+def the_limits_hold_or_the_pod_is_warned() -> None:
     if not has_limits():
         expect("memory", run("kubectl", "get", "events", "--field-selector=type=Warning,involvedObject.name=client"))
         return
     expect(str(MEMORY_LIMIT_BYTES), in_pod("cat /sys/fs/cgroup/memory.max"))
+    expect("50000 100000", in_pod("cat /sys/fs/cgroup/cpu.max"))
     hungry = "sh -c 'dd if=/dev/zero of=/dev/null bs=200M count=1; echo ended with $?'"
     try:
         expect("ended with 137", in_pod(hungry))
@@ -166,7 +167,7 @@ PARTS = {
         the_cluster_starts,
         a_deployment_answers_by_the_name_of_its_service,
         a_pod_has_its_user_and_may_ping_and_write_to_its_claim,
-        a_memory_limit_holds_or_the_pod_is_warned,
+        the_limits_hold_or_the_pod_is_warned,
         a_network_policy_blocks_the_service,
         a_machine_has_its_units_and_commands,
         a_full_disk_refuses_writes,

@@ -45,5 +45,6 @@ spec:
       imagePullPolicy: Never
       command: [sleep, "86400"]
       resources:
-        limits: {memory: 64Mi}
+        limits: {memory: 64Mi, cpu: 500m}
+        requests: {cpu: 10m}
       volumeMounts: [{name: data, mountPath: /data}]

@@ -41,8 +41,8 @@ FEATURES = (
     Feature(
         "resource limits",
         host_trials.resource_limits,
-        "Limits of CPU, memory and processes have no effect.",
-        "With cgroup v2 and systemd, start the cluster with `systemd-run --user --scope kubette up`. Otherwise start it as root.",
+        "Limits that need a missing controller have no effect, and pods that have one get a warning.",
+        "With cgroup v2 and systemd, start the cluster with `systemd-run --user --scope -p Delegate=yes kubette up`. Otherwise start it as root.",
     ),
     Feature(
         "image layers",
