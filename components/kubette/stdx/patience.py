@@ -56,6 +56,7 @@ async def timeout(limit_s: float, processes: Processes = visible_processes) -> A
     loop = asyncio.get_running_loop()
     deadline = Deadline(limit_s, processes)
     period_s = min(limit_s, SAMPLE_PERIOD_S)
+    timer: asyncio.TimerHandle
 
     def check() -> None:
         nonlocal timer
