@@ -26,6 +26,7 @@ LESS = (
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
     (re.compile(r"^scripts/conformance\b.*"), "scripts/conformance --help"),  # the project does not hold upstream's suite
+    (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
     (re.compile(r"^scripts/protos\b"), "scripts/protos $(mktemp -d)"),  # others read the modules meanwhile
