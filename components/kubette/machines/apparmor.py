@@ -1,4 +1,4 @@
-"""Pure: the AppArmor profile that lets kubette alone make user namespaces, where Ubuntu denies them to all."""
+"""The AppArmor profile that lets kubette alone make user namespaces, where Ubuntu denies them to all."""
 
 import re
 import shlex
