@@ -13,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 import orjson
@@ -22,8 +21,8 @@ import uvloop
 
 from benchmarks import table
 from harness import apiserver, judges
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 CLIENTS = 32
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

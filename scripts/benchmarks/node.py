@@ -14,10 +14,9 @@ from benchmarks import control_planes
 from benchmarks.apiserver import TIMEOUT_S, Row
 from harness import apiserver, judges
 from kubette import Cluster, ClusterConfig
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
-
-Object = dict[str, Any]
 
 NODE = "node01"
 COMMAND = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]

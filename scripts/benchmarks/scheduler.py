@@ -7,17 +7,15 @@ import asyncio
 import re
 import time
 from collections.abc import Iterator
-from typing import Any
 
 import uvloop
 
 from benchmarks import control_planes
 from benchmarks.apiserver import CLIENTS, TIMEOUT_S, Row
 from harness.ports import free_port
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
-
-Object = dict[str, Any]
 
 DECISION_MS_MAX = {1000: 2.0, 5000: 8.0}
 POD = {

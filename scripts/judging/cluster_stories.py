@@ -1,12 +1,9 @@
 """Pure: random stories about quotas, garbage collection, volume binding, taints and scheduling."""
 
-from typing import Any
-
 from judging.played_kubelets import START_ANNOTATION
 from judging.story import HOSTNAME, PRIORITIES, Create, Delete, Patch, Step, Story, named
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
-
-Object = dict[str, Any]
 
 ZONE = "topology.kubernetes.io/zone"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"

@@ -6,10 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
-
-Object = dict[str, Any]
 
 _SPEC_FIELDS = ("replicas", "nodeName", "volumeName", "claimRef", "taints", "storageClassName")
 _HASH_LABELS = ("pod-template-hash", "controller-revision-hash", "controller.kubernetes.io/hash")

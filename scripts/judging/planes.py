@@ -5,19 +5,17 @@ import subprocess
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 from harness import apiserver
 from judging import story
 from judging.played_kubelets import PlayedKubelets
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 WATCHED = (
     *(resources.DEPLOYMENTS, resources.REPLICASETS, resources.STATEFULSETS, resources.DAEMONSETS, resources.CONTROLLERREVISIONS),

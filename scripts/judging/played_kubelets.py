@@ -1,14 +1,11 @@
 """What the kubelets of a story would write: a bound pod starts, and a deleted pod ends."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Controller, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import Client, PatchType
-
-Object = dict[str, Any]
 
 BROKEN_IMAGE = "broken"  # a pod with this image runs, but never becomes ready
 START_ANNOTATION = "judge/started"  # seconds after LONG_AGO at which the pod starts

@@ -7,10 +7,9 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
-
-Object = dict[str, Any]
 
 LABEL = "story"
 HOSTNAME = "kubernetes.io/hostname"

@@ -6,16 +6,14 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Any
 
 from judging import cluster_stories, outlines, played_kubelets, workload_stories
 from judging.planes import Plane
 from judging.story import Create, Delete, HitPod, Patch, Step, Story, named
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
-
-Object = dict[str, Any]
 
 SUBJECTS: dict[str, Callable[[Story, int], None]] = {
     "deployment": workload_stories.deployment,

@@ -4,10 +4,9 @@ from typing import Any
 
 from judging.played_kubelets import BROKEN_IMAGE
 from judging.story import POD_METRICS, Create, Delete, Patch, Step, Story, named
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
-
-Object = dict[str, Any]
 
 SELECTOR = {"matchLabels": {"app": "main"}}
 

@@ -14,10 +14,9 @@ import pytest
 
 from harness import apiserver, judges
 from harness.apiserver import Server
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl", "kubectl", "openssl")]
-
-Object = dict[str, Any]
 
 
 @pytest.fixture(scope="module")

@@ -11,13 +11,13 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from harness import apiserver, judges
 from harness.eventually import eventually
 from harness.ports import free_port
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, rest
 from kubette.machines import layout, spec
 from kubette.machines.gateway.local_path import plan
@@ -25,7 +25,6 @@ from kubette.machines.gateway.local_path.provisioner import Provisioner
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "kubectl", "openssl")]
 
-Object = dict[str, Any]
 READY = [{"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"}]
 
 

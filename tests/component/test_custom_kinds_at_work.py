@@ -18,10 +18,10 @@ from harness import apiserver, judges
 from harness.eventually import eventually
 from harness.pki import Authority
 from harness.ports import free_port
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl")]
 
-Object = dict[str, Any]
 
 OPERATORS = Path(__file__).with_name("operators")
 NODE_PACKAGES = judges.UPSTREAM.parents[1] / "node-judges"  # by scripts/test

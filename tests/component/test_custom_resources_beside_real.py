@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 
 from harness import apiserver
-from harness.custom_resources import APPLY, CRDS, MERGE, Object, converting, definition, read, version, widget, widgets
+from harness.custom_resources import APPLY, CRDS, MERGE, converting, definition, read, version, widget, widgets
 from harness.eventually import eventually
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.needs("kube-apiserver"), pytest.mark.needs("etcd"), pytest.mark.slow]
 

@@ -19,10 +19,10 @@ import pytest
 from harness import apiserver, extension_server
 from harness.eventually import eventually
 from harness.extension_server import SERVICE, Asked, ExtensionServer, Raw, add, answering, encoded, patching, rule
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl", "kube-apiserver")]
 
-Object = dict[str, Any]
 
 CORE = "/api/v1/namespaces/default"
 MAPS, PODS = f"{CORE}/configmaps", f"{CORE}/pods"

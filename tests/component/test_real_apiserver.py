@@ -21,10 +21,10 @@ from harness.kubectl import Kubectl
 from kubette.api import default_roles
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import protobuf, protobuf_encoding
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kube-apiserver", "kubectl", "openssl")]
 
-Object = dict[str, Any]
 PROTOBUF = protobuf.MEDIA_TYPE
 METADATA = f"{PROTOBUF};g=meta.k8s.io;v=v1;as=PartialObjectMetadata"
 MAPS = "/api/v1/namespaces/default/configmaps"

@@ -23,7 +23,6 @@ from kubette.stdx.tasks import Scope
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
 
-Object = dict[str, Any]
 MANUAL = Path(__file__).parents[2] / "docs" / "scheduler.md"
 
 

@@ -12,10 +12,10 @@ import kubette
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.style("kubeadm")
 
-Object = dict[str, Any]
 
 SECRET = {"secretRef": {"name": "s"}}
 STORAGE: dict[str, Object] = {

@@ -10,10 +10,9 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
+from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.any_style
-
-Object = dict[str, Any]
 
 
 def local_volume(name: str, node: str, storage_class: str) -> Object:

@@ -15,8 +15,8 @@ import yaml
 from harness.api_in_process import Answer
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import patch
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Server = Callable[..., Awaitable[Answer]]  # as `api_in_process.Api`
 
 _FOLDER = Path(__file__).parents[1] / "unit" / "kube_apiserver"

@@ -17,6 +17,7 @@ from aiohttp import web
 
 from harness import api_in_process
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.kubeconfig import ClientConfig
@@ -29,8 +30,6 @@ from kubette.kube_scheduler import app as scheduler_app
 from kubette.kube_scheduler import config as scheduler_config
 from kubette.kube_scheduler.metrics import Metrics as SchedulerMetrics
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 NAMESPACE = "default"
 PATIENCE_S = 20.0

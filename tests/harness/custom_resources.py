@@ -14,8 +14,7 @@ from typing import Any
 import yaml
 
 from harness.pki import Authority
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 MERGE, APPLY = "application/merge-patch+json", "application/apply-patch+yaml"

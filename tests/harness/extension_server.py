@@ -13,8 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.pki import Authority
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 SERVICE = "extension"  # in the namespace `default`; the certificate has its name
 

@@ -18,8 +18,8 @@ import pytest
 from harness import apiserver, pki
 from harness.api_in_process import Answer
 from harness.eventually import eventually
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 SERVERS = ["ours", pytest.param("real", marks=[pytest.mark.long, pytest.mark.needs("kube-apiserver")])]
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"

@@ -1,9 +1,8 @@
 """Nodes, pods and profiles by dice, out of so few words that they meet. All are valid for an API server."""
 
 from random import Random
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 NAMESPACES = ("default", "kube-public")
 HOSTNAME, ZONE, GPU = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "example.com/gpu"

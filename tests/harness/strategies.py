@@ -1,13 +1,11 @@
 """Objects as the API server would store or refuse them, without the server."""
 
-from typing import Any
-
 from kubette.api.kinds import KindTable
+from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.lookup import strategy_for
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
-Object = dict[str, Any]
 LATEST = 37
 
 

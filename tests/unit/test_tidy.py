@@ -34,6 +34,8 @@ BANS = {
     # TaskGroup.create_task is a scope of its own (`group.create_task`): it cannot leak a task.
     r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),
+    r"^Object = dict\[": ("apimachinery.objects.Object", r"apimachinery/objects\.py"),
+    r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.option)", r"^$"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -8,8 +8,7 @@ from typing import Any
 
 from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.gvk import GroupVersion
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 _CORE_EVENTS = GroupVersion("", "v1")
 _HPA_V1 = GroupVersion("autoscaling", "v1")

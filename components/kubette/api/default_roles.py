@@ -6,9 +6,9 @@ Reconciliation adds what is missing and leaves what an administrator added; an o
 
 from collections.abc import Iterator
 from importlib import resources
-from typing import Any
 
 from kubette.api import policy_rules
+from kubette.apimachinery.objects import Object
 
 _GROUP = "rbac.authorization.k8s.io"
 AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
@@ -19,8 +19,6 @@ _VERBS = {
     "ALL": "create,delete,deletecollection,get,list,patch,update,watch",
 }
 _EVENTS = {"apiGroups": ["", "events.k8s.io"], "resources": ["events"], "verbs": ["create", "patch", "update"]}
-
-Object = dict[str, Any]
 
 
 def load() -> list[Object]:

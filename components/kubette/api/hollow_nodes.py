@@ -10,9 +10,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import meta, names, quantity, selectors, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
-
-Object = dict[str, Any]
 
 LABEL, POOL_LABEL, ANNOTATION_PREFIX = "kubette.io/hollow", "kubette.io/pool", "hollow.kubette.io/"
 NODES_MAX = 5000  # upstream's own limit for a cluster

@@ -1,9 +1,8 @@
 """Pure: node selector terms (core/v1 NodeSelector), used by node affinity and by topology spreading."""
 
 from collections.abc import Mapping
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:

@@ -1,10 +1,7 @@
 """Pure: the conditions that the control plane writes on pods (upstream: pkg/api/v1/pod, UpdatePodCondition)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def stamped(pod: Object, condition: Object, now: float, tracks_generation: bool) -> Object:

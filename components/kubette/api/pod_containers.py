@@ -1,9 +1,8 @@
 """Pure: the containers of a pod's spec, one kind after the other (upstream's podutil.VisitContainers)."""
 
 from collections.abc import Iterator
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def all_containers(spec: Object) -> Iterator[Object]:

@@ -1,12 +1,10 @@
 """Pure: the Secrets, ConfigMaps and claims that a pod cannot do without: what its kubelet may read, and what is in use."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from kubette.api.pod_containers import all_containers
 from kubette.api.volumes import ephemeral_claim
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def references(pod: Object) -> Iterator[tuple[str, str]]:

@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from kubette.apimachinery import meta, quantity
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
 
-Object = dict[str, Any]
 Amounts = dict[str, Quantity]
 
 

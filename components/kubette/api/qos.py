@@ -1,11 +1,8 @@
 """Pure: the quality of service of a pod, by what it asks for (pkg/apis/core/v1/helper/qos)."""
 
-from typing import Any
-
 from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import quantity
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 GUARANTEED, BURSTABLE, BEST_EFFORT = "Guaranteed", "Burstable", "BestEffort"
 

@@ -9,8 +9,7 @@ from typing import Any
 from kubette.api import pod_resources, volumes
 from kubette.api.pod_resources import Amounts
 from kubette.apimachinery import meta, quantity, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 # Resources that quotas knew before `count/…`: also by their bare name.
 _BARE = frozenset({"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"})

@@ -1,8 +1,6 @@
 """Pure: which taints a pod tolerates."""
 
-from typing import Any
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def toleration_matches(toleration: Object, taint: Object) -> bool:

@@ -4,8 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from kubette.apimachinery import meta, quantity, selectors
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"

@@ -10,9 +10,8 @@ from typing import Any, NamedTuple
 
 from kubette.apimachinery import field_set, status, typed
 from kubette.apimachinery.field_set import Trie
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
-
-Object = dict[str, Any]
 
 APPLY = "Apply"
 UPDATE = "Update"

@@ -12,8 +12,7 @@ from importlib import resources
 from typing import Any, NamedTuple
 
 from kubette.apimachinery.field_errors import FieldError, Struct
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 class Field(NamedTuple):

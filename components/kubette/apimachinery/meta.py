@@ -2,7 +2,7 @@
 
 from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 ORPHAN_DEPENDENTS = "orphan"
 DELETE_DEPENDENTS = "foregroundDeletion"

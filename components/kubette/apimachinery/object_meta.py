@@ -6,8 +6,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"  # its name among the schemas
 ANNOTATIONS_SIZE_MAX = 256 * 1024

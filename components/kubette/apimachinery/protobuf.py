@@ -15,6 +15,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\0"
@@ -23,7 +24,6 @@ JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps"
 # Kinds that belong to no group, or to all.
 _META_KINDS = frozenset({"APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "PartialObjectMetadata", "Status"})
 
-Object = dict[str, Any]
 Fields = dict[int, tuple[str, str, str, str]]
 
 

@@ -13,8 +13,8 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import protobuf, timestamps
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Writer = Callable[[Any], bytes]
 
 # wire types

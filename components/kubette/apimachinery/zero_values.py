@@ -14,9 +14,8 @@ from typing import Any
 
 import orjson
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
-
-Object = dict[str, Any]
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
 _OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table is of 1.34.

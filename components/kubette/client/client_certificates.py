@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
-from kubette.client.reflector import Object, Reflector
+from kubette.client.reflector import Reflector
 from kubette.client.rest import Client
 from kubette.component_base import logs
 

@@ -6,12 +6,12 @@ messages of one reason within ten minutes become one "(combined from similar eve
 
 from collections import OrderedDict
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.stdx.token_bucket import TokenBucket
 
-Object = dict[str, Any]
 V = TypeVar("V")
 
 CACHE_ENTRIES = 4096

@@ -6,9 +6,9 @@
 
 import asyncio
 from collections import OrderedDict
-from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.event_correlator import Correlator
 from kubette.client.resources import Resource
@@ -17,8 +17,6 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
-
-Object = dict[str, Any]
 
 NORMAL = "Normal"
 WARNING = "Warning"

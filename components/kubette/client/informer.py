@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
@@ -16,7 +17,6 @@ from kubette.client.store import IndexFunction, Objects, Store, key_of
 from kubette.component_base import logs
 from kubette.stdx.tasks import Scope
 
-Object = dict[str, Any]
 Transform = Callable[[Object], Object]
 
 log = logs.logger(__name__)

@@ -10,16 +10,15 @@ client-go resumes, and upstream's advice is to restart every component after a r
 
 import asyncio
 import random
-from typing import Any, Protocol
+from typing import Protocol
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.stdx.backoff import Backoff
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

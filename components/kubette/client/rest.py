@@ -19,13 +19,13 @@ import aiohttp
 import orjson
 
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.resources import Resource
 from kubette.client.transport import MAX_CONNECTIONS, Transport, TransportError
 
-Object = dict[str, Any]
 Objects = list[Object]  # `list` is a verb inside Client
 
 REQUEST_TIMEOUT_S = 30.0

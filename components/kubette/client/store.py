@@ -4,14 +4,13 @@ A key is `namespace/name`, or `name` for a cluster-scoped object. Objects handed
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any
 
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.meta import split_key
+from kubette.apimachinery.objects import Object
 
 __all__ = ["IndexFunction", "Object", "Objects", "Store", "by_controller_uid", "by_namespace", "by_node", "key_of", "split_key"]
 
-Object = dict[str, Any]
 Objects = list[Object]  # `list` is a verb inside Store
 IndexFunction = Callable[[Object], Iterable[str]]
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from aiohttp import web
 
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
@@ -20,7 +21,7 @@ from kubette.cluster_dns.forwarder import Forwarder, Route, Router
 from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Resolver
-from kubette.cluster_dns.zone import Object, Options, Zone
+from kubette.cluster_dns.zone import Options, Zone
 from kubette.component_base import config_file, flags, http_server, logs, option
 from kubette.component_base.config_file import ConfigFileError
 from kubette.component_base.metrics import Registry

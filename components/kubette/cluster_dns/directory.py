@@ -2,9 +2,9 @@
 
 from collections import defaultdict
 from dataclasses import dataclass
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
+
 SERVICE_NAME = "kubernetes.io/service-name"
 LABEL_LENGTH_MAX = 63
 

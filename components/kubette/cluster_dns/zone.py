@@ -8,8 +8,9 @@ that was asked for. A name without targets can still exist, such as `default.svc
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
+from kubette.apimachinery.objects import Object
 from kubette.cluster_dns import names
-from kubette.cluster_dns.directory import SERVICE_NAME, Directory, Endpoint, Key, Object, Port, Service
+from kubette.cluster_dns.directory import SERVICE_NAME, Directory, Endpoint, Key, Port, Service
 
 __all__ = ["MISSING", "SERVICE_NAME", "Answer", "Object", "Options", "Record", "Zone", "addresses"]
 

@@ -1,16 +1,14 @@
 """The EndpointSlices that one controller keeps for each service: found by the label of who manages them, written as a plan says."""
 
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes
-
-Object = dict[str, Any]
 
 UNSEEN_RETRY_S = 1.0
 

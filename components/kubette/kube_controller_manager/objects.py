@@ -2,7 +2,7 @@
 
 from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def copy(value: Any) -> Any:

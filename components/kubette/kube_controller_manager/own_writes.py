@@ -1,10 +1,7 @@
 """Pure: whether a cache shows a controller's own last write of an object yet (upstream's consistency store)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 class OwnWrites:

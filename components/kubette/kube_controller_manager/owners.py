@@ -1,14 +1,12 @@
 """Finding the controller object that a change of a pod or revision concerns (resolveControllerRef, GetPodJobs and their like)."""
 
 from collections.abc import Iterable
-from typing import Any
 
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client.informer import Informer
 from kubette.client.store import by_controller_uid, by_namespace
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 NAMESPACE = "namespace"
 OWNER = "controller, or namespace of an orphan"

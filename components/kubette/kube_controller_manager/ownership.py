@@ -6,12 +6,10 @@ that no longer matches is released. Ownership is by uid: an owner recreated unde
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
-
-Object = dict[str, Any]
 
 
 @dataclass(slots=True)

@@ -2,14 +2,12 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pod_control
 from kubette.kube_controller_manager.expectations import Expectations, slow_start_batches
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 
 @dataclass(slots=True)

@@ -5,14 +5,13 @@ from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
 from kubette.client import events, resources
 from kubette.client.controller import NotYetError
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kube_controller_manager import ownership
-
-Object = dict[str, Any]
 
 # Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of the other controllers.
 WRITES_MAX = 32

@@ -4,9 +4,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 
 def phase(pod: Object) -> str:

@@ -1,15 +1,13 @@
 """Carrying out `revisions.py`: finding or making the revision of a template, and deleting old ones."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects, revisions
-
-Object = dict[str, Any]
 
 
 async def current_revision(client: Client, resource: Resource, owner: Object, data: Object, known: Sequence[Object]) -> Object:

@@ -6,8 +6,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta, names
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 HASH_LABEL = "controller-revision-hash"
 STATEFUL_HASH_LABEL = "controller.kubernetes.io/hash"  # on the revisions of a StatefulSet, but not on its pods

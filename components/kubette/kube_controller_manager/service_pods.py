@@ -1,13 +1,11 @@
 """Pure: which pods stand behind a service, and on which ports: what Endpoints and EndpointSlices have in common."""
 
 from collections.abc import Iterable
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 HEADLESS = "service.kubernetes.io/headless"
 TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"

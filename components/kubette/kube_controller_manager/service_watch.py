@@ -1,16 +1,13 @@
 """Which services a change of a pod concerns: the informer part that both endpoint controllers share."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Handler, Informer
 from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import pod_control, service_pods
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 NAMESPACE = "namespace"
 

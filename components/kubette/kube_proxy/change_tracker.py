@@ -3,9 +3,9 @@
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
+
 SERVICE_NAME = "kubernetes.io/service-name"
 _PROXY_NAME = "service.kubernetes.io/service-proxy-name"
 _SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector, from_label_selector
 
-Object = dict[str, Any]
 Range = tuple[int, int]  # of addresses as numbers, both ends included
 
 ANYONE: tuple[Range, ...] = ((0, 0xFFFFFFFF),)

@@ -3,7 +3,7 @@
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from kubette.kube_proxy.change_tracker import Object
+from kubette.apimachinery.objects import Object
 
 EVERY = ("0.0.0.0",)
 PRIMARY = "primary"

@@ -6,9 +6,9 @@ process: while it is restarted, or the API server is away, what was allowed last
 
 import asyncio
 import contextlib
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
@@ -17,8 +17,6 @@ from kubette.component_base import logs, pod_announcement
 from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

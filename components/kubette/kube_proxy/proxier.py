@@ -5,13 +5,14 @@ import socket
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
 from kubette.kube_proxy import node_port_addresses
-from kubette.kube_proxy.change_tracker import Object, ServicePort, service_ports
+from kubette.kube_proxy.change_tracker import ServicePort, service_ports
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
 from kubette.kube_proxy.sync_metrics import SyncMetrics

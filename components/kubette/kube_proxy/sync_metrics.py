@@ -1,14 +1,12 @@
 """What upstream's dashboards ask a kube-proxy: how long a change takes until it is in the rules, what waits, and what leads nowhere (pkg/proxy/metrics)."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 _FAMILY = "IPv4"

@@ -6,7 +6,8 @@ A pod is *assumed* on its node from the decision until the watch confirms the bi
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import NodeInfo, Object, Observer, is_terminal
+from kubette.apimachinery.objects import Object
+from kubette.kube_scheduler.node_info import NodeInfo, Observer, is_terminal
 
 
 @dataclass(slots=True)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from kubette.api import releases
+from kubette.apimachinery.objects import Object
 from kubette.client.options import ElectedOptions
 from kubette.component_base import config_file, feature_gates, logs, option, version
 from kubette.component_base.config_file import ConfigFileError
@@ -10,7 +11,6 @@ from kubette.component_base.config_shape import ShapeError, decode
 from kubette.component_base.flags import FlagSet
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config_fields, own_plugins, profiles, queue
-from kubette.kube_scheduler.node_info import Object
 from kubette.kube_scheduler.plugins.node_resources import RATIO
 
 log = logs.logger(__name__)

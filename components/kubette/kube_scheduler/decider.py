@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
@@ -14,7 +15,7 @@ from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.extenders import Extender
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, SchedulingError, Snapshot, Storage, drawn, remaining
-from kubette.kube_scheduler.node_info import NodeInfo, Object, is_terminal
+from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
 

@@ -7,12 +7,13 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, SchedulingError
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.preemption import Candidate
 
 TIMEOUT_S = 5.0

@@ -8,8 +8,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 MAX_SCORE = 100
 SKIP: Any = object()  # from `pre_filter` or `pre_score`: the plugin has nothing to say about this pod

@@ -9,9 +9,9 @@ from typing import Any, Protocol
 
 from kubette.api import pod_resources
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
 
-Object = dict[str, Any]
 Amounts = dict[str, int]
 
 # What a container that asks for nothing is counted as when nodes are ranked (never when they are filtered).

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import NodeInfo, Object, priority
+from kubette.apimachinery.objects import Object
+from kubette.kube_scheduler.node_info import NodeInfo, priority
 
 
 @dataclass(slots=True)

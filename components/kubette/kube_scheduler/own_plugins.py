@@ -7,8 +7,9 @@ import operator
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import MAX_SCORE, Plugin, Rejection, SchedulingError, Snapshot
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.profiles import ProfileError
 
 GROUP = "kubette.scheduler_plugins"

@@ -5,8 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from kubette.apimachinery import meta, selectors, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
-from kubette.kube_scheduler.node_info import NodeInfo, Object, priority
+from kubette.kube_scheduler.node_info import NodeInfo, priority
 from kubette.kube_scheduler.plugins.dynamic_resources import NOTHING_TO_DEALLOCATE, DynamicResources
 
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")

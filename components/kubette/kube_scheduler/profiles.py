@@ -4,10 +4,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from kubette.api.releases import Release
+from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler.config_fields import POINTS
 from kubette.kube_scheduler.framework import Plugin, Profile
-from kubette.kube_scheduler.node_info import Object
 from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
 from kubette.kube_scheduler.plugins.image_locality import ImageLocality
 from kubette.kube_scheduler.plugins.inter_pod_affinity import InterPodAffinity

@@ -9,7 +9,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.meta import key as key_of
-from kubette.kube_scheduler.node_info import Object, has_pod_affinity, priority
+from kubette.apimachinery.objects import Object
+from kubette.kube_scheduler.node_info import has_pod_affinity, priority
 
 INITIAL_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 10.0

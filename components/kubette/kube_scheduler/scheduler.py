@@ -12,6 +12,7 @@ from typing import Any
 from kubette.api import pod_conditions, pod_resources
 from kubette.apimachinery import meta
 from kubette.apimachinery.meta import key as key_of
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.events import NORMAL, WARNING, NewRecorder
@@ -24,7 +25,7 @@ from kubette.kube_scheduler.config import Config
 from kubette.kube_scheduler.decider import STORAGE, Decider
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.metrics import Metrics
-from kubette.kube_scheduler.node_info import Object, is_terminal
+from kubette.kube_scheduler.node_info import is_terminal
 from kubette.kube_scheduler.plugins import volume_binding
 from kubette.kube_scheduler.plugins.volume_binding import Choice
 from kubette.kube_scheduler.profiles import DEFAULT_SCHEDULER, Policy

@@ -1,17 +1,15 @@
 """Writes down which volumes a pod was given, and waits until its claims are bound, before the pod is (upstream: volumebinding/binder.go, PreBind)."""
 
 import asyncio
-from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Handler, InformerFactory
 from kubette.client.rest import Client
 from kubette.kube_scheduler.framework import SchedulingError
 from kubette.kube_scheduler.plugins.volume_binding import Choice
-
-Object = dict[str, Any]
 
 BIND_TIMEOUT_S = 600.0  # upstream's bindTimeoutSeconds
 

@@ -13,6 +13,7 @@ from typing import Any
 import psutil
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import FAILURES, Client
@@ -22,7 +23,6 @@ from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config, extenders
 from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.framework import FitError, SchedulingError
-from kubette.kube_scheduler.node_info import Object
 from kubette.kube_scheduler.profiles import Policy
 from kubette.stdx.tasks import Scope
 

@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Resource
-from kubette.client.rest import Client, Object, PatchType
+from kubette.client.rest import Client, PatchType
 from kubette.component_base import logs
 from kubette.kubeadm import config
 from kubette.stdx import go_yaml

@@ -8,16 +8,15 @@ import time
 import urllib.parse
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, rest
 from kubette.client.resources import Resource
 from kubette.client.transport import Transport
 from kubette.cluster.errors import ClusterError
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 TIMEOUT_S = 60.0
 SILENCE_S = 10.0  # after which another connection is tried: the server behind this one may be paused

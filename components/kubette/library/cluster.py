@@ -25,8 +25,9 @@ from kubette.machines import layout, spec
 from kubette.machines.spec import DEFAULT_NAME
 
 if TYPE_CHECKING:
+    from kubette.apimachinery.objects import Object
     from kubette.cluster.clock.api import Clock
-    from kubette.library.api import Api, Object
+    from kubette.library.api import Api
     from kubette.library.events import Events
     from kubette.library.machine import Machine
     from kubette.library.programs import Kubectl, Program, Started, Word

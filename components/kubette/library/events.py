@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple, Self
 
 from kubette.apimachinery import status
-from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, Object, is_passing
+from kubette.apimachinery.objects import Object
+from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, is_passing
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 SHOWN_MAX = 10

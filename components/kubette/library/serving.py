@@ -5,11 +5,12 @@ import math
 from collections.abc import Callable, Collection
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
-from kubette.library.api import Api, Object
+from kubette.library.api import Api
 from kubette.library.events import Events
 
 NAMESPACE = "kube-system"

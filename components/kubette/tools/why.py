@@ -4,16 +4,14 @@ import asyncio
 import functools
 import json
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.cluster.access import admin_kubeconfig, calls, on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, layout, spec
 from kubette.stdx.tables import table
-
-Object = dict[str, Any]
 
 TIMEOUT_S = 60.0
 _SCORED_ROWS, _REFUSED_ROWS = 10, 3  # in all, and for each reason

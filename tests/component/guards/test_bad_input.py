@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from harness.guarded import CORE, MERGE, Guarded, Object
+from harness.guarded import CORE, MERGE, Guarded
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl")]
 

@@ -16,7 +16,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness import pki
 from harness.eventually import eventually
-from harness.guarded import CORE, ISSUER, MERGE, RBAC, Guarded, Object, acting_as
+from harness.guarded import CORE, ISSUER, MERGE, RBAC, Guarded, acting_as
+from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl")]
 

@@ -17,8 +17,7 @@ from harness import control_plane
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.kubectl import Kubectl
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 MANAGER = "kube-controller-manager"
 NAMESPACE = "c06"

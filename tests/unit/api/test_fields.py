@@ -12,6 +12,7 @@ import pytest
 import kubette
 from kubette.api import kinds, releases
 from kubette.apimachinery import schema
+from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.slow  # it reads the schema of a release and the source
 
@@ -20,8 +21,6 @@ PAGE = SOURCE / "api" / "FIELDS.md"
 WITHOUT_EFFECT, NOT_SERVED, READ = "Without effect", "Kinds that are not served", "Where fields are read"
 REFUSED = "Refused"
 OF_EVERY_KIND = {"apiVersion", "kind", "metadata"}
-
-Object = dict[str, Any]
 
 
 @cache

@@ -3,16 +3,14 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any
 
 import pytest
 
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.client import reflector, resources
 from kubette.client.transport import TransportError
 from kubette.stdx.backoff import Backoff
-
-Object = dict[str, Any]
 
 
 def obj(name: str, version: int) -> Object:

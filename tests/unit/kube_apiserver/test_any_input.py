@@ -12,8 +12,8 @@ import yaml
 from harness import api_in_process, odd_objects
 from harness.api_in_process import Api
 from kubette.api.kinds import KINDS, Kind
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 SMALLEST: list[Object] = yaml.safe_load(Path(__file__).with_name("smallest_objects.yaml").read_text())
 KIND_OF = {(kind.api_version, kind.kind): kind for kind in KINDS}
 EACH = 40  # requests a kind

@@ -10,8 +10,9 @@ import pytest
 
 from harness import api_in_process
 from harness.api_in_process import Api
-from harness.custom_resources import APPLY, CRDS, MERGE, Object, converting, definition, version, widget, widgets
+from harness.custom_resources import APPLY, CRDS, MERGE, converting, definition, version, widget, widgets
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue import openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 from kubette.kube_apiserver.storage.store import Store

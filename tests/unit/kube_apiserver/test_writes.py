@@ -8,8 +8,8 @@ import pytest
 
 from harness import api_in_process
 from harness.api_in_process import Answer, Api
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 APPLY, MERGE, STRATEGIC, JSON_PATCH = (

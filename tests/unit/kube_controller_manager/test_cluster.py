@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.kube_controller_manager import controllers
 from kubette.kube_controller_manager.bootstrap import tokens
@@ -23,7 +24,6 @@ from kubette.kube_controller_manager.node_lifecycle import plan as lifecycle
 from kubette.kube_controller_manager.resource_quota import usage
 from kubette.kube_controller_manager.taint_eviction import plan as eviction
 
-Object = dict[str, Any]
 NOW = 1_800_000_000.0
 
 

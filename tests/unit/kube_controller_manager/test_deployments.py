@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets, scaling
 from kubette.kube_controller_manager.replicaset import plan as rs_plan
 
-Object = dict[str, Any]
 NOW = 1_800_000_000.0
 
 

@@ -1,17 +1,16 @@
 """The horizontal autoscaler's arithmetic: proposals, pods that only start, windows and policies."""
 
 import math
-from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.horizontal import behavior, replicas
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Settings, Value
 
-Object = dict[str, Any]
 NOW = 1_800_000_000.0
 SETTINGS = Settings(NOW)
 

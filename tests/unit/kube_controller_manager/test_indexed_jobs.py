@@ -3,8 +3,9 @@
 import pytest
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.job import controller, per_index, plan
-from unit.kube_controller_manager.test_workloads import NOW, Object, job, worker
+from unit.kube_controller_manager.test_workloads import NOW, job, worker
 
 
 def indexed(**spec: object) -> Object:

@@ -6,10 +6,11 @@ import pytest
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.batch import job_status
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.job import plan
-from unit.kube_controller_manager.test_workloads import NOW, Object, job, worker
+from unit.kube_controller_manager.test_workloads import NOW, job, worker
 
 SPECS = [
     {},

@@ -8,12 +8,11 @@ from hypothesis import strategies as st
 
 from kubette.api import volumes
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.persistent_volumes import plan, recycler
 from kubette.kube_scheduler.framework import FitError, Profile, Snapshot, Storage
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.plugins import volume_binding, volume_restrictions
-
-Object = dict[str, Any]
 
 
 def volume(name: str, size: str = "1Gi", modes: tuple[str, ...] = ("ReadWriteOnce",), phase: str = "Available", **spec: Any) -> Object:

@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from harness.controllers_in_process import Cluster, Object, running
+from harness.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client.resources import CRONJOBS, JOBS, PODS
 from kubette.component_base import version
 from kubette.kube_controller_manager.job import plan as job_plan

@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 
-from harness.controllers_in_process import Cluster, Object, running
+from harness.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client.resources import CONTROLLERREVISIONS, DAEMONSETS, DEPLOYMENTS, NODES, PODS, REPLICASETS, STATEFULSETS, Resource
 
 pytestmark = pytest.mark.slow

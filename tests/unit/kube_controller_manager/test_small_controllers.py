@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import controllers
 from kubette.kube_controller_manager.attach_detach import plan as attach
 from kubette.kube_controller_manager.endpointslice_mirroring import plan as mirroring
@@ -18,7 +19,6 @@ from kubette.kube_controller_manager.ttl import plan as ttl
 from kubette.kube_controller_manager.volume_attributes_class import plan as attributes
 from kubette.kube_controller_manager.volume_expand import plan as expand
 
-Object = dict[str, Any]
 NOW = 1_800_000_000.0
 YEAR_S = 365 * 86400.0
 

@@ -1,13 +1,10 @@
 """Whom the claims of a StatefulSet go with: stories of `persistentVolumeClaimRetentionPolicy`."""
 
-from typing import Any
-
 import pytest
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.statefulset import claims, pods_of
-
-Object = dict[str, Any]
 
 
 def stateful_set(when_deleted: str = "Retain", when_scaled: str = "Retain", replicas: int = 2) -> Object:

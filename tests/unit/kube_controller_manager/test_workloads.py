@@ -7,6 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kubette.apimachinery import selectors, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import ownership
 from kubette.kube_controller_manager.cronjob import plan as cron
 from kubette.kube_controller_manager.daemonset import nodes
@@ -16,7 +17,6 @@ from kubette.kube_controller_manager.job import indexes
 from kubette.kube_controller_manager.job import plan as job_plan
 from kubette.kube_controller_manager.statefulset import plan as stateful
 
-Object = dict[str, Any]
 NOW = 1_800_000_000.0
 
 

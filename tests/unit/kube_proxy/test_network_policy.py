@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import from_label_selector
 from kubette.kube_proxy import network_policy
 from kubette.kube_proxy.network_policy import Allowances, Rules, compile_rules
 
-Object = dict[str, Any]
 NODE = "node01"
 
 

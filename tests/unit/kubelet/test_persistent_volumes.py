@@ -7,10 +7,9 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.volumes import empty_dir, ownership, persistent, stats, usage
 from kubette.kubelet.volumes.payloads import VolumeError
-
-Object = dict[str, Any]
 
 LABELS = {"kubernetes.io/hostname": "node01"}
 

@@ -7,26 +7,14 @@ from typing import Any
 import pytest
 
 from kubette.api import default_roles
+from kubette.apimachinery.objects import Object
 from kubette.cli.__main__ import main
 from kubette.cluster.provision import kubeadm_config
 from kubette.kubeadm import kubelet_config, manifests
 from kubette.kubeadm.config import Cluster, Local
 from kubette.tools.audit import benchmark, check, report, settings
 from kubette.tools.audit.check import Result, Status
-from kubette.tools.audit.facts import (
-    API_SERVER,
-    CONTROLLER_MANAGER,
-    ETCD,
-    KUBELET,
-    MANIFESTS,
-    PROXY,
-    SCHEDULER,
-    Facts,
-    File,
-    Machine,
-    Object,
-    Process,
-)
+from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, MANIFESTS, PROXY, SCHEDULER, Facts, File, Machine, Process
 
 CLUSTER, LOCAL = Cluster("v1.37.0"), Local("cp", "192.168.56.11")
 DEFAULTS = tuple(default_roles.load())

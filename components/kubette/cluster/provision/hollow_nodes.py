@@ -6,10 +6,10 @@ import datetime
 from dataclasses import dataclass
 from pathlib import Path
 from string import Template
-from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.client.informer import Informer
 from kubette.cluster.access import journal
@@ -24,8 +24,6 @@ from kubette.kubeadm.config import ConfigError
 from kubette.machines import client, clocks, layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 NAME = "hollow-nodes"
 USER = f"kubette:{NAME}"

@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import codec, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.component_base.run import StartupError
-
-Object = dict[str, Any]
 
 TEXT = Schema("string")
 TEXTS = Schema("array", items=TEXT)

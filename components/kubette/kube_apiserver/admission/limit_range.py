@@ -5,9 +5,8 @@ from typing import Any
 
 from kubette.api import pod_resources
 from kubette.api.pod_resources import Amounts
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
-
-Object = dict[str, Any]
 
 ANNOTATION = "kubernetes.io/limit-ranger"
 # Larger numbers are compared in whole units, as upstream does; it shows in the ratio.

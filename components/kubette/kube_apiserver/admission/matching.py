@@ -1,14 +1,12 @@
 """Whether a request concerns a webhook or a policy, and what they are told of it."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Version
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 GROUP = "admissionregistration.k8s.io"
 

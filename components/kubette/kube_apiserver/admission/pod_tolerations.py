@@ -3,10 +3,9 @@
 from typing import Any
 
 from kubette.apimachinery import codec
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 DEFAULTS = "scheduler.alpha.kubernetes.io/defaultTolerations"
 ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"

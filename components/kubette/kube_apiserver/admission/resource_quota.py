@@ -13,14 +13,13 @@ from weakref import WeakValueDictionary
 from kubette.api import quota
 from kubette.api.pod_resources import Amounts, add, amounts
 from kubette.apimachinery import field_errors, meta, quantity
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, Writer, forbidden
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 _IGNORED = frozenset({("", "events"), ("events.k8s.io", "events"), ("", "namespaces"), ("", "bindings")})
 # Kinds of which an update can take more.

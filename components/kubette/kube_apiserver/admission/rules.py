@@ -1,13 +1,12 @@
 """Pure: a RuleWithOperations, by which webhooks and policies say which requests concern them: defaults, validation, meaning."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.gvk import GroupVersionResource
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")

@@ -8,8 +8,9 @@ from collections.abc import Callable
 import orjson
 
 from kubette.apimachinery import field_errors, meta, status
+from kubette.apimachinery.objects import Object
 from kubette.etcd_client.client import Client, prefix_end
-from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, Object
+from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.storage import record
 

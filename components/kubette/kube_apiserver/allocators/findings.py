@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.allocators import needs
-from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, Object, range_text
+from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, range_text
 
 GRACE_S = 60.0  # so long a request may take between an allocation and the Service that has it
 

@@ -2,9 +2,9 @@
 
 import ipaddress
 from dataclasses import dataclass, field
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
+
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NONE = "None"
 MANAGED_BY = "ipaddress.kubernetes.io/managed-by"

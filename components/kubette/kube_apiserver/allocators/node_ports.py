@@ -7,8 +7,9 @@ from collections.abc import Collection, Sequence
 import orjson
 
 from kubette.apimachinery import field_errors, meta, status
+from kubette.apimachinery.objects import Object
 from kubette.etcd_client.client import Client
-from kubette.kube_apiserver.allocators.needs import Object, range_text
+from kubette.kube_apiserver.allocators.needs import range_text
 from kubette.kube_apiserver.storage import record
 
 _SWAP_ATTEMPTS = 64  # as many servers as could ever write at once

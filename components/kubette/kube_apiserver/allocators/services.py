@@ -8,11 +8,12 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.allocators import needs
 from kubette.kube_apiserver.allocators.addresses import Addresses
-from kubette.kube_apiserver.allocators.needs import Holdings, Object
+from kubette.kube_apiserver.allocators.needs import Holdings
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.stdx.tasks import Scope
 

@@ -9,6 +9,7 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import codec, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import config_file, flags, logs
 from kubette.component_base.config_file import ConfigFileError
@@ -116,7 +117,7 @@ class Auditor:
             raise status.internal("failed to store audit event")
         return trail
 
-    def emit(self, record: event.Object, stage: str, outcome: audit_policy.Outcome, moment: str = "") -> bool:
+    def emit(self, record: Object, stage: str, outcome: audit_policy.Outcome, moment: str = "") -> bool:
         """Write the record as it is at a stage; whether it could be."""
         if stage in outcome.omit_stages:
             return True
@@ -128,7 +129,7 @@ class Auditor:
 class RecordedTrail(Trail):
     """What is known so far of one request."""
 
-    def __init__(self, auditor: Auditor, record: event.Object, outcome: audit_policy.Outcome, is_long_running: bool) -> None:
+    def __init__(self, auditor: Auditor, record: Object, outcome: audit_policy.Outcome, is_long_running: bool) -> None:
         self._auditor = auditor
         self._record = record
         self._outcome = outcome
@@ -156,7 +157,7 @@ class RecordedTrail(Trail):
         self.preparing_s += seconds
         self.took("admission", self.preparing_s)
 
-    def sent(self, obj: event.Object) -> None:
+    def sent(self, obj: Object) -> None:
         """The object of the request, before anything was done to it."""
         reference = self._record.get("objectRef")
         if reference is not None:

@@ -7,10 +7,9 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import protobuf, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.audit.policy import API_VERSION, Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
-
-Object = dict[str, Any]
 
 USER_AGENT_MAX = 1024
 TRUNCATED = "...TRUNCATED"

@@ -7,14 +7,12 @@ is written on the Secret, so that kube-controller-manager can clean up those tha
 import base64
 import hmac
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Unauthorized, UserInfo
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 ISSUER = "kubernetes/serviceaccount"
 LAST_USED = "kubernetes.io/legacy-token-last-used"

@@ -3,11 +3,10 @@
 from typing import Any
 
 from kubette.api.policy_rules import Rule
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, PRIVILEGED_GROUP, AuthzAttributes, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 _GROUP = "rbac.authorization.k8s.io"
 USERS_MAX = 10_000  # whose cluster-wide bindings are remembered

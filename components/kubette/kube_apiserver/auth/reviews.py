@@ -5,15 +5,14 @@ Each takes the posted object and answers it with its status filled in.
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
-from typing import Any
 
 from kubette.api.policy_rules import Rule
 from kubette.apimachinery import field_errors, go_structs, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac import Rbac
 
-Object = dict[str, Any]
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]
 
 

@@ -1,13 +1,12 @@
 """`serviceaccounts/token`: TokenRequest (KEP-1205), used by kubelets for pods and by `kubectl create token`."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import field_errors, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.service_account_tokens import MAX_EXPIRATION_S, MIN_EXPIRATION_S, TokenIssuer
 from kubette.kube_apiserver.lister import Lister
 
-Object = dict[str, Any]
 _DEFAULT_EXPIRATION_S = 3600
 _BOUND = {"Pod": ("pod", "pods"), "Secret": ("secret", "secrets"), "Node": ("node", "nodes")}
 

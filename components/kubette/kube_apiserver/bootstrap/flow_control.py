@@ -1,8 +1,6 @@
 """Pure: the flow schemas and priority levels that every cluster has from its first second (upstream's `flowcontrol/bootstrap`)."""
 
-from typing import Any
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 _API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 _ANNOTATIONS = {"apf.kubernetes.io/autoupdate-spec": "true"}

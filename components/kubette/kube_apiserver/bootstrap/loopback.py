@@ -3,6 +3,7 @@
 from typing import Any, cast
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
@@ -10,8 +11,6 @@ from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import create, delete, options, persist, write
-
-Object = dict[str, Any]
 
 USER = UserInfo("system:apiserver", "", (PRIVILEGED_GROUP, "system:authenticated"))
 OPTIONS = options.WriteOptions(dry_run=False, manager="kube-apiserver", validation="Ignore", force=False)

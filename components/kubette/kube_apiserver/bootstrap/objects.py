@@ -1,11 +1,9 @@
 """Pure: the objects every cluster has from its first second."""
 
 import json
-from typing import Any
 
 from kubette.api.priorities import SYSTEM_PRIORITY_CLASSES
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 SYSTEM_NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
 

@@ -9,11 +9,11 @@ import math
 import socket
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.allocators import findings
 from kubette.kube_apiserver.allocators.findings import Finding, Remedy
-from kubette.kube_apiserver.allocators.needs import Object
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.core import Core

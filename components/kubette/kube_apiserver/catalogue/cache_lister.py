@@ -1,14 +1,12 @@
 """What is stored, read straight from the watch caches of the catalogue's stores."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.store import Store
-
-Object = dict[str, Any]
 
 
 class CacheLister:

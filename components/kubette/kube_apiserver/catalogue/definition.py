@@ -2,21 +2,20 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Protocol
 
 import orjson
 
 from kubette.api import conversions
 from kubette.api.kinds import Kind
 from kubette.apimachinery import validation, zero_values
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.openapi import Published
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Store
-
-Object = dict[str, Any]
 
 
 class Codec(Protocol):

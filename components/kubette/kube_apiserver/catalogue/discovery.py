@@ -8,15 +8,13 @@ import hashlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
 
 import orjson
 
 from kubette.api.kinds import GROUP_PRIORITY_MINIMUM, Kind, KindTable, Subresource, version_priority
 from kubette.apimachinery import gvk
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
-
-Object = dict[str, Any]
 
 JSON = "application/json"
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

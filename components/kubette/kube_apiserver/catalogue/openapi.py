@@ -18,10 +18,9 @@ from kubette.api.kinds import Kind, KindTable, Subresource
 from kubette.apimachinery import schema
 from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue import enumerations, openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
-
-Object = dict[str, Any]
 
 _DEFS = "#/$defs/"
 V3_SCHEMAS = "#/components/schemas/"

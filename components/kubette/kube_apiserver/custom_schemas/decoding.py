@@ -4,11 +4,10 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, go_values, validation
 from kubette.apimachinery.field_errors import child
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, META_FIELDS, PRESERVE, Node
-
-Object = dict[str, Any]
 
 _INT64_END = 2**63
 _ANYTHING: Node = {PRESERVE: True}

@@ -3,8 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery.field_errors import Struct
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 # The fields in order. Behind each is what it shows when it is not set: `=` an empty text, `?` false, `#` 0, otherwise null.
 _ZEROS = {"=": "", "?": False, "#": 0}

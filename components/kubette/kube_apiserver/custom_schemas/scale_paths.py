@@ -5,8 +5,7 @@ from typing import Any, NamedTuple
 
 from kubette.apimachinery import field_errors, go_values
 from kubette.apimachinery.field_errors import FieldError
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 REPLICAS_MAX = 2**31 - 1
 

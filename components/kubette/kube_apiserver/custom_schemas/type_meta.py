@@ -1,11 +1,8 @@
 """Pure: a custom resource must say its apiVersion and kind: there is no struct that would."""
 
-from typing import Any
-
 from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, status
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def check_sent(obj: Object, kind: Kind) -> None:

@@ -8,9 +8,8 @@ from kubette.api.cel.admission import VARIABLES_TYPE, Expression
 from kubette.api.cel.library.authorizer import Answer, Answers, Asking, Question, ResourceCheck, Unanswered
 from kubette.api.cel.program import OUT_OF_BUDGET, Outcome, Program
 from kubette.api.cel.values import EvaluationError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, UserInfo
-
-Object = dict[str, Any]
 
 
 @dataclass(slots=True)

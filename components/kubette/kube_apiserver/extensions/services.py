@@ -5,12 +5,11 @@ Always at one of its endpoints, so that this machine needs neither kube-proxy no
 """
 
 import random
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 
 class Unresolved(Exception):

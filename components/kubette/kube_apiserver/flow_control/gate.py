@@ -2,17 +2,16 @@
 
 import asyncio
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.filters import in_flight
 from kubette.kube_apiserver.flow_control import matching
 from kubette.kube_apiserver.flow_control.seats import Level, Rejected, Seats
-
-Object = dict[str, Any]
 
 CATCH_ALL = "catch-all"
 MANDATORY = ("exempt", CATCH_ALL)

@@ -1,11 +1,9 @@
 """Pure: whether a FlowSchema is about a request, and which flow of it the request belongs to."""
 
 from collections.abc import Sequence
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
-
-Object = dict[str, Any]
 
 
 def precedence(schema: Object) -> tuple[int, str]:

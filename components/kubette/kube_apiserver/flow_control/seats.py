@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 BEGUN_A_TURN_ALONE = 4
 BEGUN_A_TURN_SHARED = 2

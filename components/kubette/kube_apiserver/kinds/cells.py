@@ -4,8 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import selectors, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 class Column(NamedTuple):

@@ -12,12 +12,12 @@ from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column
 from kubette.kube_apiserver.kinds.shared import gated_fields, wording
 
-Object = dict[str, Any]
 NameCheck = Callable[[str], list[str]]
 
 

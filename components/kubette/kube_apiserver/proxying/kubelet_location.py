@@ -7,9 +7,8 @@ from typing import Any
 from urllib.parse import urlencode
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.request_info import is_true
-
-Object = dict[str, Any]
 
 KUBELET_PORT = 10250
 

@@ -12,11 +12,10 @@ import orjson
 from kubette.api import conversions
 from kubette.api.kinds import KINDS
 from kubette.apimachinery import codec, protobuf, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.kinds import lookup
 from kubette.kube_apiserver.kinds.apiextensions import v1beta1
-
-Object = dict[str, Any]
 
 
 class Unreadable(ApiError):

@@ -12,6 +12,7 @@ import orjson
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import CompactedError, EtcdError
@@ -23,7 +24,6 @@ from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.values import Sealed, Values
 from kubette.stdx.clock import Clock
 
-Object = dict[str, Any]
 RETRIES = 100  # of a compare-and-swap that always comes second; upstream tries without end, a limit names the trouble
 BEHIND = "the watch cache did not catch up with etcd"
 

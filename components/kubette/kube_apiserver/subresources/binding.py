@@ -1,17 +1,15 @@
 """`pods/binding` (and the old `bindings`): the scheduler's answer, written once."""
 
 from dataclasses import replace
-from typing import Any
 
 from kubette.apimachinery import field_errors, meta, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.core import pod_status
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
-
-Object = dict[str, Any]
 
 
 async def create(call: Call) -> Answer:

@@ -2,9 +2,9 @@
 
 import asyncio
 import re
-from typing import Any
 
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.component_base import http1, tls
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.core import Call
@@ -13,8 +13,6 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.proxying.node_proxy import connect
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.verbs import render
-
-Object = dict[str, Any]
 
 # Upstream asks the two processes on its own machine, by their secure ports, without looking at their certificates.
 PORTS = {"scheduler": 10259, "controller-manager": 10257}

@@ -4,16 +4,14 @@ The budget is decremented by compare-and-swap before the pod is deleted, so that
 """
 
 from dataclasses import replace
-from typing import Any
 
 from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, delete, options, render, write
-
-Object = dict[str, Any]
 
 DISRUPTED_PODS_MAX = 2000  # upstream's MaxDisruptedPodSize
 

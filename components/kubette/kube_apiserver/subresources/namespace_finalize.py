@@ -1,16 +1,13 @@
 """`namespaces/finalize`: the namespace controller takes its finalizer out of the spec; with the last one the namespace goes."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, update, write
-
-Object = dict[str, Any]
 
 
 async def replace(call: Call) -> Answer:

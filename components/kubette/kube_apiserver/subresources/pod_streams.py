@@ -1,10 +1,9 @@
 """`pods/log`, `pods/exec`, `pods/attach`, `pods/portforward`, and the proxies of pods, services and nodes."""
 
-from typing import Any
-
 from aiohttp import web
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
@@ -13,7 +12,6 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.verbs import write
 
-Object = dict[str, Any]
 Streamed = Answer | web.StreamResponse
 
 

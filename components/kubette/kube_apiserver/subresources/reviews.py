@@ -1,15 +1,12 @@
 """Kinds that are questions: token and access reviews, token requests. What is posted is answered, nothing is stored."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth import reviews, token_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.verbs import body, options, render, write
-
-Object = dict[str, Any]
 
 
 async def _read(call: Call) -> Object:

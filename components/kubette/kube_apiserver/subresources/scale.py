@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.apimachinery import apply, field_errors, meta, selectors, status, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
@@ -13,8 +14,6 @@ from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomSt
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, patch, persist, render, write
-
-Object = dict[str, Any]
 
 API_VERSION = "autoscaling/v1"
 _UNSET = -(2**31)  # in a Scale that is patched, where zero and absence look alike

@@ -1,15 +1,13 @@
 """A request as webhooks and policies see it: in the version that the client spoke, or in the one that they ask for."""
 
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import gvk, status, validation, zero_values
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation, Version
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
-
-Object = dict[str, Any]
 
 
 @dataclass(slots=True)

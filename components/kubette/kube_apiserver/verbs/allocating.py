@@ -2,8 +2,8 @@
 
 from collections.abc import Awaitable, Callable
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.allocators import needs
-from kubette.kube_apiserver.allocators.needs import Object
 from kubette.kube_apiserver.allocators.services import Reservation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage.record import Record

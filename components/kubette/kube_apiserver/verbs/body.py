@@ -4,14 +4,13 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from kubette.apimachinery import codec, go_values, protobuf, status, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.custom_schemas import type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.verbs import verbatim
-
-Object = dict[str, Any]
 
 SHOWN_BYTES_MAX = 30  # of a body that is no object
 FREE_DEPTH_MAX = 100  # every walk along a value is recursive

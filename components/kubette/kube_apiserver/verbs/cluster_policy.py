@@ -4,8 +4,7 @@ from typing import Any
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 DISALLOWED = "disallowed by cluster policy"
 _SPEC_PATHS = {

@@ -6,9 +6,9 @@ rest.BeforeDelete and registry.Store.Delete).
 """
 
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import codec, field_errors, meta, protobuf, status, timestamps, validation
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
@@ -18,8 +18,6 @@ from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
-
-Object = dict[str, Any]
 
 POLICIES = ("Foreground", "Background", "Orphan")
 ERASE = "unsafe-delete-ignore-read-errors"  # the verb that it takes, beside delete

@@ -6,16 +6,14 @@ before and after, to that version.
 
 import contextlib
 from collections.abc import Iterator
-from typing import Any
 
 from kubette.apimachinery import apply, field_set, meta, typed
 from kubette.apimachinery.field_set import Trie
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
-
-Object = dict[str, Any]
 
 
 def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:

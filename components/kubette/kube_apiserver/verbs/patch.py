@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import apply, codec, field_errors, go_values, meta, patch, status, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
@@ -16,8 +17,6 @@ from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, verbatim, write
-
-Object = dict[str, Any]
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"

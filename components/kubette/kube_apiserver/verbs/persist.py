@@ -1,19 +1,17 @@
 """The last step of a write: etcd, or for `dryRun=All` everything but etcd."""
 
 from collections.abc import Awaitable
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue.definition import Codec
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Remove, Store, Update
 from kubette.kube_apiserver.verbs import allocating, verbatim
-
-Object = dict[str, Any]
 
 
 def ttl_of(call: Call) -> int:

@@ -1,17 +1,15 @@
 """Objects in the form the client asked for: as they are, as rows of a Table, as metadata only; in JSON, YAML or Protobuf."""
 
 from collections.abc import Sequence
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import codec, gvk, protobuf_encoding, validation, zero_values
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
-
-Object = dict[str, Any]
 
 
 def encode(obj: Object) -> bytes:

@@ -1,15 +1,12 @@
 """PUT of a whole object."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
-
-Object = dict[str, Any]
 
 
 async def handle(call: Call, subresource: str = "") -> Answer:

@@ -7,16 +7,14 @@ have stored has none, but may have its keys in any order, and has to remain patc
 
 import json
 import re
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters import bodies
-
-Object = dict[str, Any]
 
 _STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
 _MEMBER = re.compile(rf"\s*[{{,]\s*({_STRING})\s*:\s*")

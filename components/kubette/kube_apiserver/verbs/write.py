@@ -6,10 +6,11 @@ keeps nothing.
 """
 
 from collections.abc import Awaitable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kubette.apimachinery import apply, field_errors, meta, status, zero_values
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
@@ -18,7 +19,6 @@ from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import admitted_request, allocating, cluster_policy, other_versions, verbatim
 from kubette.kube_apiserver.verbs.options import WriteOptions
 
-Object = dict[str, Any]
 T = TypeVar("T")
 
 

@@ -1,14 +1,11 @@
 """Checks each generation of a ValidatingAdmissionPolicy once, against the schemas that the server publishes at that time."""
 
-from typing import Any
-
 from kubette.apimachinery import gvk, meta, status
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
+from kubette.apimachinery.objects import Object
 from kubette.client.controller import DONE, Result
 from kubette.client.resources import Resource
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 _POLICIES = Resource("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy", namespaced=False)
 _NAME = "validatingadmissionpolicy-status"

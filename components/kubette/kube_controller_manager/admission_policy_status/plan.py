@@ -2,14 +2,12 @@
 
 from collections.abc import Mapping
 from itertools import product
-from typing import Any
 
 from kubette.api.cel import schemas
 from kubette.api.cel.admission import Compiler
 from kubette.api.cel.types import Type
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 def named_resources(spec: Object) -> list[GroupVersionResource]:

@@ -1,8 +1,7 @@
 """Keeps the VolumeAttachments of every node as its pods need them, and tells its kubelet what is attached."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, wait_synced
@@ -11,8 +10,6 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.attach_detach import plan
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
-
-Object = dict[str, Any]
 
 RETRY_S = 10.0  # for a volume that another node still has
 

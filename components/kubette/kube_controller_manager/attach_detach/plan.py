@@ -3,14 +3,13 @@
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
 
-Object = dict[str, Any]
 Get = Callable[[str], Object | None]
 
 _SHARED = {"ReadOnlyMany", "ReadWriteMany"}

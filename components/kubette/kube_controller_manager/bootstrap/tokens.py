@@ -7,13 +7,11 @@ import base64
 import hashlib
 import hmac
 import re
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import meta, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 SECRET_TYPE = "bootstrap.kubernetes.io/token"
 NAMESPACE = "kube-system"

@@ -1,8 +1,7 @@
 """Approves kubelet client certificates when the asker may have them: TLS bootstrap and its renewal (upstream's csrapproving)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler
@@ -10,8 +9,6 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.certificates import requests
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

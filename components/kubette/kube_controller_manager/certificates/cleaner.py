@@ -1,16 +1,14 @@
 """Deletes certificate requests that are done or forgotten (upstream's csrcleaner)."""
 
 import base64
-from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.stdx import cluster_time
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

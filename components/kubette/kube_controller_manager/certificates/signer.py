@@ -1,9 +1,9 @@
 """Signs approved requests of the built-in signers (upstream's csrsigning)."""
 
 import base64
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -11,8 +11,6 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.certificates import requests
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

@@ -1,13 +1,10 @@
 """Fills the rules of ClusterRoles that have an aggregationRule."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 
 def aggregate(role: Object, all_roles: list[Object]) -> list[Object]:

@@ -3,9 +3,9 @@
 import contextlib
 import datetime
 import email.utils
-from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -14,8 +14,6 @@ from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.cronjob import plan
 from kubette.kube_controller_manager.own_writes import OwnWrites
-
-Object = dict[str, Any]
 
 OWNER = "controller-uid"
 CRON_JOB_DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/"

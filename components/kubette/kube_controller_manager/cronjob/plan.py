@@ -8,16 +8,14 @@ import re
 import zoneinfo
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 import cronsim
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.component_base import flags
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 MISSED_STARTS_MAX = 100  # more than that is a wrong clock, or a controller that slept: said, and started once
 SCHEDULED_TIMESTAMP = "batch.kubernetes.io/cronjob-scheduled-timestamp"

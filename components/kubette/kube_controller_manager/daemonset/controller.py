@@ -1,9 +1,9 @@
 """Carries out the plans for DaemonSets."""
 
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
@@ -14,8 +14,6 @@ from kubette.kube_controller_manager.daemonset import nodes, plan
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.stdx.backoff import Backoff
-
-Object = dict[str, Any]
 
 FAILED_POD_BACKOFF = Backoff(base_s=1.0, cap_s=900.0)
 

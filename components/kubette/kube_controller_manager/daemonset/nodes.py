@@ -1,12 +1,9 @@
 """Pure: whether a DaemonSet's pod belongs on a node, and the pod itself (daemon_controller.go's Predicates, daemonset_util.go)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 _NODE = "node.kubernetes.io/"

@@ -2,14 +2,12 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.daemonset.nodes import is_updated, node_of, should_run
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 BURST_REPLICAS = 250
 

@@ -1,14 +1,12 @@
 """Pure: a Deployment's status: counts, availability, progress and its deadline (progress.go)."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.deployment.replica_sets import max_unavailable, replicas, total_replicas
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 AVAILABLE = "Available"
 PROGRESSING = "Progressing"

@@ -1,8 +1,7 @@
 """Carries out the plans for Deployments."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -10,8 +9,6 @@ from kubette.client.store import by_controller_uid, by_namespace
 from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets, rollback
-
-Object = dict[str, Any]
 
 PODS_BY_OWNER = "controller-uid"
 NAMESPACE = "namespace"

@@ -6,15 +6,13 @@ come back as events of the ReplicaSets and lead to the next plan.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.deployment import conditions, replica_sets, rollback, scaling
 from kubette.kube_controller_manager.deployment.replica_sets import active, find_new, find_old, replicas
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,15 +1,13 @@
 """Pure: a Deployment's ReplicaSets: which is new, their names, hashes, revisions and annotations (deployment_util.go)."""
 
 from collections.abc import Sequence
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import meta, names
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 REVISION = "deployment.kubernetes.io/revision"
 REVISION_HISTORY = "deployment.kubernetes.io/revision-history"

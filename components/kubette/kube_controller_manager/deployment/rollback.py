@@ -5,14 +5,12 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.deployment import replica_sets
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 DONE = "DeploymentRollback"
 NOT_FOUND = "DeploymentRollbackRevisionNotFound"

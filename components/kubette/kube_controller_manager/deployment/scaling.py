@@ -4,9 +4,9 @@ Every function answers the sizes that should change, `{uid: replicas}`; an empty
 """
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.deployment.replica_sets import (
     DESIRED_REPLICAS,
     MAX_REPLICAS,
@@ -20,7 +20,6 @@ from kubette.kube_controller_manager.deployment.replica_sets import (
 )
 from kubette.kube_controller_manager.objects import spec, status
 
-Object = dict[str, Any]
 Sizes = dict[str, int]
 
 

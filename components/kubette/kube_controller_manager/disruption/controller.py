@@ -1,8 +1,7 @@
 """Keeps the status of PodDisruptionBudgets: what the eviction API grants by."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.store import by_namespace
@@ -12,8 +11,6 @@ from kubette.kube_controller_manager.disruption import plan
 from kubette.kube_controller_manager.disruption.scales import ScaleError, Scales
 from kubette.kube_controller_manager.disruption.stale_conditions import StaleConditions
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 NAMESPACE = "namespace"
 

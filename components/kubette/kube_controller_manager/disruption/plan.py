@@ -1,13 +1,11 @@
 """Pure: the status of a PodDisruptionBudget (pkg/controller/disruption)."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 DELETION_TIMEOUT_S = 120.0  # an eviction that was granted and did not happen is forgotten after this
 

@@ -1,15 +1,13 @@
 """How many replicas the controllers of some pods ask for (getExpectedScale and its finders)."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.kube_controller_manager import objects, owners
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 
 class ScaleError(Exception):

@@ -1,16 +1,13 @@
 """Resets the DisruptionTarget condition of a pod that was to be deleted and was not (syncStalePodDisruption)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 DISRUPTION_TARGET = "DisruptionTarget"
 STALE_AFTER_S = 120.0

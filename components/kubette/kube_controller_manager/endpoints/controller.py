@@ -1,8 +1,7 @@
 """Keeps the Endpoints object of every service that selects pods."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler, wait_synced
@@ -13,8 +12,6 @@ from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoints import plan
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.service_watch import ServiceWatch
-
-Object = dict[str, Any]
 
 
 class EndpointsController:

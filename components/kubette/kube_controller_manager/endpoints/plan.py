@@ -3,13 +3,12 @@
 import ipaddress
 import math
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.objects import spec
 
-Object = dict[str, Any]
 _PortKey = tuple[str, int, str, str]  # name, number, protocol, appProtocol
 
 CAPACITY_MAX = 1000  # addresses in one Endpoints object, upstream's limit

@@ -1,8 +1,7 @@
 """Keeps the EndpointSlices of every service that selects pods."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler
@@ -12,8 +11,6 @@ from kubette.kube_controller_manager.endpointslice import plan, topology
 from kubette.kube_controller_manager.endpointslice.topology import ZONE
 from kubette.kube_controller_manager.managed_slices import UNSEEN_RETRY_S, ManagedSlices
 from kubette.kube_controller_manager.service_watch import ServiceWatch
-
-Object = dict[str, Any]
 
 
 class EndpointSliceController:

@@ -6,15 +6,13 @@ leave, changed ones are replaced in place, new ones fill slices that are written
 
 import ipaddress
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpointslice import topology
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 MANAGER = "endpointslice-controller.k8s.io"
 

@@ -7,12 +7,10 @@ zone has too many and another has too few.
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta, quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import status
-
-Object = dict[str, Any]
 
 ZONE = "topology.kubernetes.io/zone"
 OVERLOAD = 0.2  # An endpoint may get this much more traffic than its fair share.

@@ -1,15 +1,12 @@
 """Keeps the EndpointSlices of services without a selector as their Endpoints are: kube-proxy and DNS read slices alone."""
 
-from typing import Any
-
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoint_slices import Changes
 from kubette.kube_controller_manager.endpointslice_mirroring import plan
 from kubette.kube_controller_manager.managed_slices import UNSEEN_RETRY_S, ManagedSlices
-
-Object = dict[str, Any]
 
 
 class EndpointSliceMirroringController:

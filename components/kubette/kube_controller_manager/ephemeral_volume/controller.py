@@ -1,17 +1,14 @@
 """Makes the claims of ephemeral volumes, and makes them again when somebody deletes one under its pod."""
 
-from typing import Any
-
 from kubette.api import volumes
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.ephemeral_volume import plan
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
-
-Object = dict[str, Any]
 
 
 class NotOwned(Exception):

@@ -1,12 +1,9 @@
 """Pure: the claim that a pod's ephemeral volume is made of. The pod owns it, so it goes with the pod."""
 
-from typing import Any
-
 from kubette.api import volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 
 def ephemeral_volumes(pod: Object) -> list[Object]:

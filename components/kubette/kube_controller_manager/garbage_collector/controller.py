@@ -9,6 +9,7 @@ from collections import OrderedDict
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
@@ -18,8 +19,6 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.garbage_collector import graph
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

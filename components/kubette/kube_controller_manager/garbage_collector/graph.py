@@ -6,12 +6,10 @@ for a reference may point to what the monitors have not told yet.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client.resources import Resource
-
-Object = dict[str, Any]
 
 
 @dataclass(slots=True)

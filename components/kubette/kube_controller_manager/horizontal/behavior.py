@@ -3,9 +3,8 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 IN_RANGE = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_FEW = ("TooFewReplicas", "the desired replica count is less than the minimum replica count")

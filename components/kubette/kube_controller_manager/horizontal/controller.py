@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
 
 from kubette.apimachinery import meta, quantity, selectors, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.discovery import discover
@@ -17,8 +17,6 @@ from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.horizontal import behavior, replicas
 from kubette.kube_controller_manager.horizontal.metrics import Metrics, ready_count
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Proposal
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

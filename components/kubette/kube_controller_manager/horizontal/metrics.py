@@ -5,12 +5,11 @@ from typing import Any
 from urllib.parse import quote
 
 from kubette.apimachinery import meta, quantity, selectors, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base.flags import parse_duration
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Value
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 _RESOURCES = "metrics.k8s.io"
 _CUSTOM = "custom.metrics.k8s.io"

@@ -7,13 +7,11 @@ scale-down, so that no pod that is only starting moves the workload.
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.api import pod_resources
 from kubette.apimachinery import meta, quantity, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 NO_PODS = "no pods returned by selector while calculating replica count"
 

@@ -2,13 +2,11 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import backoff, per_index, tracking, verdict
-
-Object = dict[str, Any]
 
 BACKOFF_BASE_S = backoff.BASE_S
 BACKOFF_CAP_S = backoff.CAP_S

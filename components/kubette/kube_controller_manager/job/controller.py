@@ -1,9 +1,9 @@
 """Carries out the plans for Jobs."""
 
 from collections.abc import Mapping
-from typing import Any
 
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -16,8 +16,6 @@ from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.stdx import tasks
-
-Object = dict[str, Any]
 
 # Several pods of a Job often end at once, so their events are collected for a moment (upstream's SyncJobBatchPeriod).
 BATCH_S = 0.2

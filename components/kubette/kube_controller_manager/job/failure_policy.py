@@ -1,11 +1,8 @@
 """Pure: a Job's podFailurePolicy: what a failed pod means for the job."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 FAIL_JOB = "FailJob"
 IGNORE = "Ignore"

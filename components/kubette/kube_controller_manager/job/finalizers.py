@@ -1,8 +1,7 @@
 """Removing the tracking finalizer from pods, also from those that no running Job will ever count (upstream's orphan queue)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
@@ -10,8 +9,6 @@ from kubette.client.rest import Client, PatchType
 from kubette.kube_controller_manager import objects, owners
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.job import plan
-
-Object = dict[str, Any]
 
 CONTROLLER_NAME = "kubernetes.io/job-controller"
 

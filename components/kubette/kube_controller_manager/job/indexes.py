@@ -2,11 +2,9 @@
 
 import re
 from collections.abc import Iterable
-from typing import Any
 
 from kubette.apimachinery import meta
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 ANNOTATION = "batch.kubernetes.io/job-completion-index"
 

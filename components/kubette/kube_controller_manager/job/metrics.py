@@ -1,13 +1,10 @@
 """The stable metrics of the Job controller (pkg/controller/job/metrics)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry
 from kubette.kube_controller_manager.job import plan
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 _SYNC_BUCKETS_S = tuple(0.004 * 2**doublings for doublings in range(15))
 

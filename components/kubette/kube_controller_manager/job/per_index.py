@@ -5,14 +5,12 @@ carries the number on: whatever crashes in between, no failure is forgotten.
 """
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 FAILURES = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES = "batch.kubernetes.io/job-index-ignored-failure-count"

@@ -2,9 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import backoff, indexes, per_index, tracking, verdict
 from kubette.kube_controller_manager.job.compatibility import BACKOFF_BASE_S as BACKOFF_BASE_S
@@ -17,8 +18,6 @@ from kubette.kube_controller_manager.job.tracking import FINALIZER as FINALIZER
 from kubette.kube_controller_manager.job.tracking import has_finalizer as has_finalizer
 from kubette.kube_controller_manager.job.tracking import is_indexed as is_indexed
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 PODS_PER_SYNC_MAX = 500
 

@@ -1,11 +1,8 @@
 """Pure: a Job's successPolicy: which indexes are enough (success_policy.go)."""
 
-from typing import Any
-
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.job import indexes
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 
 def met(job: Object, succeeded: set[int]) -> str:

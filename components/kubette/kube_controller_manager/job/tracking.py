@@ -6,14 +6,12 @@ removed, and then the uid becomes one more in `succeeded` or `failed`. An Indexe
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes, per_index
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 UNCOUNTED_MAX = 500  # It keeps the status small.

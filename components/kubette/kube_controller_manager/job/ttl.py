@@ -1,16 +1,13 @@
 """Deletes finished jobs when their `ttlSecondsAfterFinished` is over (upstream's ttl-after-finished controller)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.job import plan
-
-Object = dict[str, Any]
 
 
 def expires_at(job: Object) -> float | None:

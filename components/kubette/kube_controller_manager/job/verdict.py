@@ -2,15 +2,13 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, per_index, success_policy
 from kubette.kube_controller_manager.job.tracking import Counts
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 COMPLETE = "Complete"
 FAILED = "Failed"

@@ -1,9 +1,8 @@
 """Looks once a day for tokens in Secrets that are not used any more. The API server notes their use, and since when it does."""
 
-from typing import Any
-
 from kubette.api.pod_references import references
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import wait_synced
 from kubette.client.transport import TransportError
@@ -11,8 +10,6 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.legacy_token_cleaner import plan
 from kubette.stdx import cluster_time
-
-Object = dict[str, Any]
 
 TRACKING = "kube-apiserver-legacy-service-account-token-tracking"
 

@@ -5,11 +5,9 @@ Unused for a whole period it is marked invalid; unused for another one it is del
 
 from collections.abc import Collection
 from enum import StrEnum
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 TYPE = "kubernetes.io/service-account-token"
 LAST_USED = "kubernetes.io/legacy-token-last-used"

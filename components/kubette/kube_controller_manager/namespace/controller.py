@@ -1,9 +1,9 @@
 """Empties terminating namespaces, whatever kinds of objects the server has, and lets them go."""
 
 import asyncio
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.discovery import discover
@@ -14,8 +14,6 @@ from kubette.component_base import logs, version
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.namespace import plan
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

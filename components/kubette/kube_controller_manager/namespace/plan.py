@@ -5,10 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client.resources import Discovered
 from kubette.kube_controller_manager import objects
-
-Object = dict[str, Any]
 
 FINALIZER = "kubernetes"
 

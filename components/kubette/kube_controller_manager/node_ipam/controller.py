@@ -1,8 +1,7 @@
 """Gives every node its pod CIDRs and takes them back when it is deleted."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -12,8 +11,6 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_ipam import plan
 from kubette.kube_controller_manager.options import Options
-
-Object = dict[str, Any]
 
 
 class NodeIPAMController:

@@ -5,9 +5,9 @@ is dated back by as much. So one step of five minutes evicts from a node that wa
 """
 
 import asyncio
-from typing import Any
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -19,8 +19,6 @@ from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_lifecycle import plan
 from kubette.stdx import cluster_time
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 LEASE_NAMESPACE = "kube-node-lease"
 

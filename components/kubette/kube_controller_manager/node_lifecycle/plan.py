@@ -3,12 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 PREFIX = "node.kubernetes.io/"
 NOT_READY = PREFIX + "not-ready"

@@ -2,10 +2,10 @@
 
 import asyncio
 import shutil
-from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -13,8 +13,6 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes import plan, recycler
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

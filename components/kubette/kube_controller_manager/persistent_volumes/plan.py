@@ -2,15 +2,13 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.api import volumes
 from kubette.api.volumes import best_match, class_of
 from kubette.apimachinery import meta, quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.pods import is_terminal
-
-Object = dict[str, Any]
 
 LOST_REFERENCE = "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
 LOST_VOLUME = "Bound claim has lost its PersistentVolume. Data on the volume is lost!"

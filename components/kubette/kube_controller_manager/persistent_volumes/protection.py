@@ -1,17 +1,14 @@
 """A claim in use by a pod, and a volume bound to a claim, are deleted only after that: their finalizer is taken away here (KEP-498, KEP-499)."""
 
-from typing import Any
-
 from kubette.api import volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
-
-Object = dict[str, Any]
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"

@@ -1,13 +1,10 @@
 """The reclaim policy `Recycle`: a pod that empties the volume (upstream: pkg/volume/util/recyclerclient; deprecated there, and still what it does)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects
-
-Object = dict[str, Any]
 
 NAMESPACE = "default"
 IMAGE = "registry.k8s.io/build-image/debian-base:bookworm-v1.0.4"

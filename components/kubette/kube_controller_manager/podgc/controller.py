@@ -1,9 +1,8 @@
 """Every 20 s: removes the pods that `plan.py` names."""
 
-from typing import Any
-
 from kubette.api import pod_conditions
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES, PatchType
 from kubette.component_base import logs
@@ -11,8 +10,6 @@ from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.podgc import plan
 from kubette.stdx import cluster_time
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

@@ -2,13 +2,11 @@
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 # The `reason` label of the metrics, by `Removal.why`.

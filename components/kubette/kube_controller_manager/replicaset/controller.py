@@ -1,8 +1,7 @@
 """Carries out the plans for ReplicaSets, and for ReplicationControllers, which differ in their selector only."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -14,8 +13,6 @@ from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.kube_controller_manager.replicaset import plan
-
-Object = dict[str, Any]
 
 
 class ReplicaSetController:

@@ -3,14 +3,12 @@
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import EQUALS, Requirement, Selector
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 BURST_REPLICAS = 500  # creations or deletions in one go
 

@@ -4,9 +4,9 @@ Admission has counted an object before it is stored; this controller repairs the
 """
 
 import asyncio
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
@@ -17,8 +17,6 @@ from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_quota import usage
 from kubette.stdx import cluster_time
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 NAMESPACE = "namespace"
 # Several objects often come or go together; and what admission has just counted may not be in our caches yet.

@@ -1,14 +1,12 @@
 """Pure: what a quota's `status.used` is, summed over a namespace (pkg/quota/v1; each object counts as `api.quota` says, in admission too)."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
 
 from kubette.api import pod_resources
 from kubette.api import quota as counting
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 _BY_NAME = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 # Of these more than their number counts, so that their whole content is needed.

@@ -1,15 +1,13 @@
 """Publishes --root-ca-file into every namespace and repairs it when someone changes it."""
 
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 NAME = "kube-root-ca.crt"
 DESCRIPTION = (

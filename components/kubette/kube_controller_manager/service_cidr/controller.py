@@ -1,15 +1,12 @@
 """Makes a new range usable, and keeps one that is being deleted until no Service needs it. The API server takes addresses from ranges that are Ready."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.service_cidr import plan
-
-Object = dict[str, Any]
 
 GRACE_S = 10.0  # until every API server knows that it takes no more addresses from it
 

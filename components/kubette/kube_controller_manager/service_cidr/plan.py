@@ -2,12 +2,11 @@
 
 import ipaddress
 from collections.abc import Iterable, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
 
-Object = dict[str, Any]
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 FINALIZER = "networking.k8s.io/service-cidr-finalizer"

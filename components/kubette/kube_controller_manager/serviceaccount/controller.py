@@ -1,14 +1,11 @@
 """Keeps the `default` service account in every namespace that is not going away."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 NAME = "default"
 

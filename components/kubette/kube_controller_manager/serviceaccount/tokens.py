@@ -9,14 +9,13 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager.context import Context
-
-Object = dict[str, Any]
 
 TYPE = "kubernetes.io/service-account-token"
 ACCOUNT_NAME = "kubernetes.io/service-account.name"

@@ -3,13 +3,10 @@
 A claim that is to go with the set is the set's; one of a pod that is scaled away is that pod's, and the garbage collector takes it once the pod is gone.
 """
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
 from kubette.kube_controller_manager.statefulset import pods_of
-
-Object = dict[str, Any]
 
 _SET = ("apps/v1", "StatefulSet")
 _POD = ("v1", "Pod")

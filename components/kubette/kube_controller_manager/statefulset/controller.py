@@ -1,8 +1,7 @@
 """Carries out the plans for StatefulSets."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -13,8 +12,6 @@ from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.statefulset import plan, pods_of
 from kubette.kube_controller_manager.statefulset.pod_writer import PodWriter
-
-Object = dict[str, Any]
 
 
 class StatefulSetController:

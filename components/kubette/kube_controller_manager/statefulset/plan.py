@@ -7,15 +7,14 @@ A name is never reused before its pod object is gone, so a pod on a lost node is
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.expectations import slow_start_batches
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.statefulset import pods_of
-
-Object = dict[str, Any]
 
 
 class Create(NamedTuple):

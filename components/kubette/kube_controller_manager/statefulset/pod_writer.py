@@ -1,8 +1,7 @@
 """Writing the pods and claims of a StatefulSet, with upstream's events (stateful_pod_control.go)."""
 
-from typing import Any
-
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import NotYetError
 from kubette.client.informer import Informer
@@ -10,8 +9,6 @@ from kubette.client.rest import FAILURES, Client
 from kubette.component_base import version
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.statefulset import claims, pods_of
-
-Object = dict[str, Any]
 
 
 class PodWriter:

@@ -1,13 +1,11 @@
 """Pure: the pods and claims of a StatefulSet: their names, identity and storage (stateful_set_utils.go)."""
 
 import re
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.objects import spec
-
-Object = dict[str, Any]
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"

@@ -1,9 +1,8 @@
 """Deletes pods from nodes with NoExecute taints when their toleration ends."""
 
-from typing import Any
-
 from kubette.api import pod_conditions
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -14,8 +13,6 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.taint_eviction import plan
 from kubette.stdx import cluster_time
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

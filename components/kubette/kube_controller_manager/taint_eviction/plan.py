@@ -1,12 +1,10 @@
 """Pure: how long a pod may stay on a node with these NoExecute taints."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.api.taints import toleration_matches
 from kubette.apimachinery import meta, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 # What the API server adds to pods that say nothing of it (DefaultTolerationSeconds).
 DEFAULT_TOLERATION_S = 300.0

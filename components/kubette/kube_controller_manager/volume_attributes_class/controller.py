@@ -1,16 +1,13 @@
 """Puts a finalizer on every VolumeAttributesClass, and takes it away from one that is being deleted when nobody names it any more."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.volume_attributes_class import plan
-
-Object = dict[str, Any]
 
 INDEX = "volume-attributes-class"
 

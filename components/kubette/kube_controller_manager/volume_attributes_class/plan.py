@@ -1,10 +1,7 @@
 """Pure: which VolumeAttributesClasses a claim or a volume depends on."""
 
-from typing import Any
-
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 FINALIZER = "kubernetes.io/vac-protection"
 

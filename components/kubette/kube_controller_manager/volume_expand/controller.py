@@ -1,14 +1,11 @@
 """Says whose turn it is when a claim grows. No volume plugin that could expand one is left in upstream's tree: a driver's resizer does it."""
 
-from typing import Any
-
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.volume_expand import plan
-
-Object = dict[str, Any]
 
 
 class VolumeExpandController:

@@ -1,11 +1,8 @@
 """Pure: whether a bound claim has become too small for its own wish."""
 
-from typing import Any
-
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
-
-Object = dict[str, Any]
 
 WAITING = "waiting for an external controller to expand this PVC"
 

@@ -7,9 +7,9 @@ scores, or None where the plugin would skip the pod.
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import Rejection, Snapshot
-from kubette.kube_scheduler.node_info import Object
 
 Refusals = Iterator[tuple[Array, Rejection]]
 

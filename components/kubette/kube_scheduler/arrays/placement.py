@@ -5,10 +5,11 @@ from collections.abc import Callable, Hashable
 import numpy as np
 
 from kubette.api import node_selectors
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection
-from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo, Object
+from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo
 from kubette.kube_scheduler.plugins.image_locality import BYTES_MIN, BYTES_PER_CONTAINER_MAX, images_of
 from kubette.kube_scheduler.plugins.node_placement import NOT_SELECTED, NodeAffinity
 

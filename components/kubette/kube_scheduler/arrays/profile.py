@@ -6,11 +6,12 @@ from typing import Any
 
 import numpy as np
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.arrays import placement, resources, topology
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import SKIP, FitError, Plugin, Profile, Rejection, Snapshot, refused_everywhere, scores_of
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 _FILTERS: dict[str, Callable[[Any, Cycle], Refusals]] = {
     "NodeUnschedulable": placement.filter_by_state,

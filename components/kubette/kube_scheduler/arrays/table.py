@@ -13,7 +13,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from kubette.apimachinery import meta, selectors
-from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo, Object, has_pod_affinity, tally
+from kubette.apimachinery.objects import Object
+from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo, has_pod_affinity, tally
 from kubette.kube_scheduler.plugins.inter_pod_affinity import Wishes
 
 Array = NDArray[Any]

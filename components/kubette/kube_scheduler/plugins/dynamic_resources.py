@@ -3,8 +3,8 @@
 from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Snapshot, unresolvable
-from kubette.kube_scheduler.node_info import Object
 
 # What the plugin says when preemption is looked at: it had nothing to give back.
 NOTHING_TO_DEALLOCATE = "no new claims to deallocate"

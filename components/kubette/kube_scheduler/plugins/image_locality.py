@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import MAX_SCORE, Plugin, Snapshot
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 BYTES_MIN = 23 * 2**20
 BYTES_PER_CONTAINER_MAX = 1000 * 2**20

@@ -5,9 +5,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"

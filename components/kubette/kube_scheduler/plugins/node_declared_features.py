@@ -2,8 +2,9 @@
 
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unresolvable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 
 def needed_features(spec: Object) -> set[str]:

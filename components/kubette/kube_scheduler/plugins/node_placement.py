@@ -5,8 +5,9 @@ from typing import Any
 
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, scaled, unresolvable, unschedulable
-from kubette.kube_scheduler.node_info import NodeInfo, Object, host_ports
+from kubette.kube_scheduler.node_info import NodeInfo, host_ports
 
 NOT_SELECTED = unresolvable("node(s) didn't match Pod's node affinity/selector")
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"

@@ -5,8 +5,9 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
-from kubette.kube_scheduler.node_info import Amounts, NodeInfo, Object, ranked_requests, requests
+from kubette.kube_scheduler.node_info import Amounts, NodeInfo, ranked_requests, requests
 
 LEAST, MOST, RATIO = STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 SHAPE_SCORE_MAX = 10

@@ -8,9 +8,10 @@ from typing import Any
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Requirement, Selector
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 HOSTNAME = "kubernetes.io/hostname"
 HARD = "DoNotSchedule"

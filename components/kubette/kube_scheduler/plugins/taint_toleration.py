@@ -4,8 +4,9 @@ from typing import Any
 
 from kubette.api.releases import Release
 from kubette.api.taints import tolerates
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import Plugin, Rejection, scaled, unresolvable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 
 class TaintToleration(Plugin):

@@ -4,8 +4,9 @@ from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unresolvable
-from kubette.kube_scheduler.node_info import NodeInfo, Object
+from kubette.kube_scheduler.node_info import NodeInfo
 
 # Each label, and the one that stands for it today.
 _LABELS = {

@@ -12,6 +12,7 @@ from typing import Any
 
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.component_base import config_file, feature_gates, flags, logs, option, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
@@ -22,7 +23,6 @@ from kubette.stdx import mappings
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 CONFIG_API_VERSION = "kubelet.config.k8s.io/v1beta1"
 DEFAULT_RUNTIME_ENDPOINT = "unix:///run/containerd/containerd.sock"

@@ -8,9 +8,8 @@ and `without_effect` names it for the log when it asks for something.
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from kubette.apimachinery.objects import Object
 from kubette.component_base import flags
-
-Object = dict[str, Any]
 
 TEXT = "string"
 BOOL = "bool"

@@ -10,14 +10,13 @@ from typing import Any
 
 from kubette.api import qos
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import network_files
 from kubette.kubelet.cri.runtime_state import Container
 from kubette.kubelet.decisions import app_armor, environment, quality_of_service, sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
-
-Object = dict[str, Any]
 
 MASKED_PATHS: tuple[str, ...] = (
     "/proc/asound",

@@ -5,8 +5,8 @@ import os
 import secrets
 import stat
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client.informer import Informer
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.containers import env_files, network_files
@@ -19,8 +19,6 @@ from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import persistent
 from kubette.stdx import beneath
-
-Object = dict[str, Any]
 
 SERVICES_TIMEOUT_S = 10.0
 ETC_HOSTS = "/etc/hosts"

@@ -7,13 +7,13 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.kubelet.pods.start_error import StartError
 from kubette.stdx.tasks import Scope
 
-Object = dict[str, Any]
 Key = tuple[str, str, str]  # configmaps|secrets, namespace, name
 
 SYNC_TIMEOUT_S = 10.0

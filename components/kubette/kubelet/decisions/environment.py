@@ -7,12 +7,10 @@ Order, later wins: the variables of services, envFrom in order, env in order; `$
 import base64
 import re
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from kubette.apimachinery import go_values, quantity
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
-
-Object = dict[str, Any]
 
 
 class InvalidEnvironment(Exception):

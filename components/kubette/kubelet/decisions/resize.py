@@ -8,15 +8,13 @@ Each of the three is represented as a pod here. `node/allocations.py` keeps them
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.api import pod_resources, qos
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
-
-Object = dict[str, Any]
 
 RESIZABLE = ("cpu", "memory")
 PENDING, IN_PROGRESS = "PodResizePending", "PodResizeInProgress"

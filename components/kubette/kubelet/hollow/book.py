@@ -3,9 +3,10 @@
 import dataclasses
 import hashlib
 import math
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime, Sandbox
@@ -15,8 +16,6 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import pod_status
 from kubette.kubelet.status.container_statuses import Group, Inputs
-
-Object = dict[str, Any]
 
 JOB_RUNS_S = 1.0  # unless it is told otherwise; other pods run for ever
 _KILLED = 137

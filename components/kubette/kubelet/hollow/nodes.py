@@ -4,7 +4,6 @@ import dataclasses
 import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 import kubette
 from kubette.api import hollow_nodes
@@ -19,8 +18,6 @@ from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 RETRIES = Backoff(base_s=0.5, cap_s=7.0)
 _STATUS_CHECK_S = 60.0  # whether the last report has grown old; a change is reported at once

@@ -3,10 +3,10 @@
 import ipaddress
 import math
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.controller import Controller, Result
@@ -24,8 +24,6 @@ from kubette.kubelet.pods.recorder import WARNING
 from kubette.kubelet.status import pod_status, status_patch
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 WRITES_MAX = 32
 _ADDRESS_RETRY_S = 10.0

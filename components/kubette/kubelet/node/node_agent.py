@@ -6,8 +6,8 @@ report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
 from kubette.kubelet.configuration.config import Config
@@ -22,7 +22,6 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
 RUNTIME_CHECK_NOT_READY_S = 0.5  # a node that waits for its network is looked at more often, as upstream does while it starts

@@ -2,10 +2,10 @@
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import status as api_status
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
@@ -19,7 +19,6 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 LEASE_NAMESPACE = "kube-node-lease"
 REGISTER_RETRY_S_MAX = 7.0

@@ -2,8 +2,8 @@
 
 import asyncio
 from collections.abc import Mapping
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -11,8 +11,6 @@ from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
 from kubette.kubelet.node import machine, node_status
-
-Object = dict[str, Any]
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
 

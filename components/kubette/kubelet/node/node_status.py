@@ -5,13 +5,11 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery import quantity, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
-
-Object = dict[str, Any]
 
 IMAGE_NAMES_MAX = 5
 # Upstream's scheduler and API server give a pod that uses one of these only to a node that declares it.

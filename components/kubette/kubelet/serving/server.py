@@ -17,6 +17,7 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client.rest import Client
 from kubette.component_base import health, http_server, logs, tls
 from kubette.component_base.metrics import Registry
@@ -37,7 +38,6 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 METRICS_TYPE = "text/plain; version=0.0.4"
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RUNTIME_METRICS_TIMEOUT_S = 2.0

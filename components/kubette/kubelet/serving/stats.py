@@ -3,9 +3,9 @@
 import asyncio
 import contextlib
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient
@@ -15,8 +15,6 @@ from kubette.kubelet.serving import cadvisor, kernel_counters
 from kubette.kubelet.serving.exposition import Exposition, counter, gauge
 from kubette.kubelet.volumes import usage
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 _RATES_MAX = 8192
 _RESOURCE_METRICS = {

@@ -11,10 +11,9 @@ from typing import Any
 import orjson
 
 from kubette.api import pod_references, priorities
+from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
-
-Object = dict[str, Any]
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
 PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}

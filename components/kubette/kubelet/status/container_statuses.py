@@ -6,6 +6,7 @@ from enum import StrEnum
 from typing import Any
 
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions import pod_actions
 from kubette.kubelet.decisions.resize import Progress
@@ -13,7 +14,6 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
 Status = dict[str, Any]
-Object = dict[str, Any]
 
 CONTAINER_CREATING = "ContainerCreating"
 POD_INITIALIZING = "PodInitializing"

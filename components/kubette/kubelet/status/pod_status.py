@@ -7,6 +7,7 @@ from typing import Any
 
 from kubette.api import pod_resources, qos
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
 from kubette.kubelet.decisions import pod_actions, resize
 from kubette.kubelet.pods import pod_spec
@@ -20,7 +21,6 @@ OWN_CONDITIONS = PASSING_CONDITIONS | {"PodReadyToStartContainers", "Initialized
 TERMINATION_BY_KUBELET = "TerminationByKubelet"
 
 Status = dict[str, Any]
-Object = dict[str, Any]
 
 
 def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:

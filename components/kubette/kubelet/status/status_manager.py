@@ -7,9 +7,9 @@ its uid as precondition.
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import status as api_status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
@@ -24,7 +24,6 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 RETRY_S = 1.0
 RECONCILE_S = 10.0  # upstream's syncPeriod of the status manager

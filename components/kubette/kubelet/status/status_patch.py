@@ -6,9 +6,8 @@ replaced or removed. The uid in it makes the server refuse a pod that was delete
 
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.status.pod_status import OWN_CONDITIONS, PASSING_CONDITIONS, TERMINATION_BY_KUBELET
-
-Object = dict[str, Any]
 
 OWNED = (
     "phase", "conditions", "message", "reason", "hostIP", "hostIPs", "podIP", "podIPs", "startTime", "initContainerStatuses", "containerStatuses",

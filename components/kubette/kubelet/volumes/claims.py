@@ -1,16 +1,13 @@
 """Asks the API server for the claim of a pod's volume and for what it is bound to (desired_state_of_world_populator's getPVCExtractPV)."""
 
-from typing import Any
-
 from kubette.api.volumes import not_made_for
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kubelet.volumes.payloads import UnprocessedError, VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
-
-Object = dict[str, Any]
 
 
 class ClaimReader:

@@ -1,11 +1,8 @@
 """Pure: how large a memory-backed emptyDir may become (volume/emptydir's calculateEmptyDirMemorySize)."""
 
-from typing import Any
-
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
-
-Object = dict[str, Any]
 
 
 def memory_size(pod: Object, source: Object, allocatable: int) -> int:

@@ -6,17 +6,15 @@ writes the new capacity into the status of the claim.
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import quantity, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.file_systems import ToolError
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 _RESIZE_CONDITIONS = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
 

@@ -11,10 +11,10 @@ import shutil
 import stat
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any
 
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.metrics import Registry
@@ -33,8 +33,6 @@ from kubette.kubelet.volumes.stats import Usage
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx import id_maps
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

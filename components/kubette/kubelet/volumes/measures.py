@@ -5,10 +5,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry, Table
 from kubette.kubelet.volumes.persistent import READ_ONLY, Claimed
-
-Object = dict[str, Any]
 
 PLUGINS = {
     "configMap": "kubernetes.io/configmap",

@@ -2,13 +2,12 @@
 
 import base64
 from collections.abc import Mapping
-from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.file import File
 
-Object = dict[str, Any]
 Objects = Mapping[tuple[str, str], Object | None]
 DEFAULT_MODE = 0o644
 

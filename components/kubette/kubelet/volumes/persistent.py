@@ -2,15 +2,13 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import node_selectors
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import has_begun as has_begun
 from kubette.kubelet.volumes.payloads import VolumeError
-
-Object = dict[str, Any]
 
 READ_ONLY = ("configMap", "secret", "downwardAPI", "projected")
 

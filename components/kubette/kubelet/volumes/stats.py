@@ -2,12 +2,10 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kubelet.volumes.persistent import Claimed
-
-Object = dict[str, Any]
 
 _METRICS = {
     "capacity_bytes": ("Capacity in bytes of the volume", "capacity"),

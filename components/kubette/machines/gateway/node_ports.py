@@ -3,9 +3,8 @@
 import ipaddress
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -8,14 +8,12 @@ The API server can show one thing as it was, a list (`resourceVersionMatch=Exact
 """
 
 from collections.abc import Mapping
-from typing import Any
 
 from kubette.apimachinery import status
+from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.errors import CommandError
-
-Object = dict[str, Any]
 
 
 class RevisionError(CommandError):

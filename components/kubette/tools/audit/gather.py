@@ -5,12 +5,13 @@ import functools
 from pathlib import Path
 
 from kubette.api import default_roles
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.cluster.access import admin_kubeconfig, on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, layout, spec
 from kubette.tools.audit import survey
-from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER, Facts, Machine, Object
+from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER, Facts, Machine
 
 SURVEY_TIMEOUT_S = 60.0
 API_TIMEOUT_S = 20.0

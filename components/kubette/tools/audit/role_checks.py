@@ -7,8 +7,9 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from kubette.api import policy_rules
+from kubette.apimachinery.objects import Object
 from kubette.tools.audit.check import Look, Shortfall
-from kubette.tools.audit.facts import Facts, Object
+from kubette.tools.audit.facts import Facts
 
 _EVERYBODY = ("Group system:authenticated", "Group system:unauthenticated", "Group system:serviceaccounts", "User system:anonymous")
 _NEEDED = "whether it is needed is yours to judge"

@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER, Object
+from kubette.apimachinery.objects import Object
+from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER
 
 CONFIG_FLAGS = {ETCD: "config-file", KUBELET: "config", PROXY: "config", SCHEDULER: "config"}
 _ETCD_TLS = ("cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "auto-tls")

@@ -17,11 +17,12 @@ from typing import Any
 
 from cryptography import x509
 
+from kubette.apimachinery.objects import Object
 from kubette.cluster.access.calls import Programs
 from kubette.component_base import config_file
 from kubette.stdx import mappings
 from kubette.tools.audit import settings
-from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, MANIFESTS, File, Machine, Object, Process
+from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, MANIFESTS, File, Machine, Process
 
 PKI_FOLDERS = ("/etc/kubernetes/pki", "/var/lib/kubernetes", "/etc/etcd")
 ADMIN_KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf", "/root/.kube/config")

@@ -1,11 +1,10 @@
 """Pure: what runs on the machines, held against itself (twins) and against the API's objects (orphans)."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from kubette.apimachinery.objects import Object
 from kubette.tools.check.sight import Sight, count
-
-Object = dict[str, Any]
 
 
 class Running(NamedTuple):

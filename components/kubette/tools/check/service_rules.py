@@ -6,9 +6,10 @@ What should be is worked out here anew, not by kube-proxy's code: a mistake ther
 import itertools
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
+
 Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp :30080", to endpoints' "address:port"
 
 

@@ -10,13 +10,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, clocks, layout, spec
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
-from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine, Object
+from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
 
 SCRIPT_TIMEOUT_S = 30.0
 API_TIMEOUT_S = 5.0

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from kubette.tools.doctor.facts import Object
+from kubette.apimachinery.objects import Object
 
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')

@@ -1,12 +1,10 @@
 """How far the test's pods have come, and how long each took. A reflector's sink that keeps no objects."""
 
 from collections import Counter
-from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.stdx.clock import Clock
-
-Object = dict[str, Any]
 
 
 class Census:

@@ -4,9 +4,9 @@ import asyncio
 import contextlib
 import dataclasses
 import math
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import discovery, resources
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.reflector import Reflector
@@ -19,8 +19,6 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 from kubette.tools.scale_test import service_levels, steps
 from kubette.tools.scale_test.census import Census
-
-Object = dict[str, Any]
 
 STEP_TIMEOUT_S = 900.0
 SAMPLE_S, PROBE_S = 0.25, 1.0

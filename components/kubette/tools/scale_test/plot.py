@@ -3,9 +3,8 @@
 import html
 import math
 from collections.abc import Iterator
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 _LEFT, _WIDTH, _HEIGHT = 70, 800, 200
 _COLOURS = ("#0072b2", "#e69f00", "#009e73")

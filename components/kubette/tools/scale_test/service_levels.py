@@ -4,9 +4,9 @@ import math
 import re
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
 
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
+
 Histograms = dict[tuple[str, str, str], Counter[float]]  # (verb, resource, scope) -> upper bound -> calls up to it
 
 # What is measured, and its limit in seconds. The last is ours: what a person at the keyboard feels.

@@ -3,10 +3,9 @@
 import json
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
 from kubette.tools.scale_test.service_levels import LEVELS
-
-Object = dict[str, Any]
 
 _STEP = {
     "name": Required(str),

@@ -1,11 +1,8 @@
 """Pure: what a record of the API server's audit log says of its request."""
 
-from typing import Any
-
 from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
 from kubette.component_base.flags import parse_duration
-
-Object = dict[str, Any]
 
 LATENCY = "apiserver.latency.k8s.io/"
 DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"

@@ -4,11 +4,11 @@ import asyncio
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
@@ -16,8 +16,6 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import go_yaml
 from kubette.tools.trace import etcd_log, story
-
-Object = dict[str, Any]
 
 API_TIMEOUT_S = 10.0
 KINDS = {

@@ -11,9 +11,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.tools.trace import audit_records as audit
-
-Object = dict[str, Any]
 
 NODE_PREFIX = "system:node:"
 # The kubelet's events of a start that goes well, as steps of the picture.

@@ -3,9 +3,9 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
@@ -16,8 +16,6 @@ from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui import summaries
 from kubette.tools.ui.world import World
-
-Object = dict[str, Any]
 
 SHOWN = (resources.NODES, resources.PODS, resources.DEPLOYMENTS, resources.STATEFULSETS, resources.DAEMONSETS, resources.SERVICES, resources.LEASES)
 ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)  # only a request's way leads through them

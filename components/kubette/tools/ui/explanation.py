@@ -3,15 +3,13 @@
 import asyncio
 import contextlib
 import copy
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.tools.doctor import finding
 from kubette.tools.doctor.conditions import pods as conditions
 from kubette.tools.doctor.facts import Facts
-
-Object = dict[str, Any]
 
 LOG_LINES, LOG_BYTES_MAX = 8, 8192
 NODES_MAX = 100  # whose taints are named

@@ -8,16 +8,15 @@ its object: by owners, or as an endpoint.
 
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.stdx.clock_setting import UNSET, Setting
 from kubette.tools.trace import audit_records as audit
 from kubette.tools.trace import story
-
-Object = dict[str, Any]
 
 STEPS_MAX = 300
 CHANGING = ("create", "update", "patch", "delete")

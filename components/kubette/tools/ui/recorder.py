@@ -11,6 +11,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.clock.api import Clock
@@ -25,8 +26,6 @@ from kubette.tools.ui.etcd_watch import EtcdWatch
 from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.machine_watch import MachineWatch
 from kubette.tools.ui.world import World
-
-Object = dict[str, Any]
 
 LOOK_EVERY_S = 0.2
 QUIET_S = 180.0  # without a new step a recording ends

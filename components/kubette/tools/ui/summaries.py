@@ -6,8 +6,8 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Thing = dict[str, Any]
 
 POOL_LABEL = "kubette.io/pool"

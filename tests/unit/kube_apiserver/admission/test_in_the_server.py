@@ -8,10 +8,10 @@ import pytest
 
 from harness import api_in_process
 from harness.api_in_process import Api
+from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.slow  # each builds a server
 
-Object = dict[str, Any]
 PODS = "/api/v1/namespaces/default/pods"
 
 

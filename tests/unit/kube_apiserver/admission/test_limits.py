@@ -6,14 +6,13 @@ from typing import Any
 import pytest
 
 from kubette.api import quota
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission import limit_range
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.admission.limit_ranger import LimitRanger
 from kubette.kube_apiserver.admission.resource_quota import ResourceQuota
 from unit.kube_apiserver.auth.test_rbac import ALICE, Objects
-
-Object = dict[str, Any]
 
 
 def obj(kind: str, name: str, **fields: Any) -> Object:

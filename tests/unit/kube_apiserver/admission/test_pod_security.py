@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
 from kubette.component_base.run import StartupError
@@ -16,8 +17,6 @@ from kubette.kube_apiserver.admission.pod_security.plugin import PodSecurity
 from kubette.kube_apiserver.admission.pod_security.policy import PREFIX, Policy, Standard
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from unit.kube_apiserver.auth.test_rbac import ALICE, Objects
-
-Object = dict[str, Any]
 
 GOOD = {
     "allowPrivilegeEscalation": False,

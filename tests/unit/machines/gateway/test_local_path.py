@@ -5,10 +5,9 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.machines import spec
 from kubette.machines.gateway.local_path import folders, plan
-
-Object = dict[str, Any]
 
 CLASS: Object = {
     "metadata": {"name": "standard"},

@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
+from kubette.apimachinery.objects import Object
 from kubette.tools.trace import story
 from kubette.tools.trace.story import MissingRecords, Records, Write
 
-Object = dict[str, Any]
 BEGIN = 1_764_270_000  # 2025-11-27T19:00:00Z
 PREFIX = "apiserver.latency.k8s.io/"
 KEY = "/registry/pods/default/web"

@@ -6,13 +6,12 @@ may ask for the standards of an older one.
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import field_errors
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.pod_security.policy import BASELINE, PRIVILEGED, RESTRICTED, Standard
-
-Object = dict[str, Any]
 
 
 class Violation(NamedTuple):

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.component_base import metrics
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration as files
@@ -13,8 +14,6 @@ from kubette.kube_apiserver.admission.pod_security import checks, configuration,
 from kubette.kube_apiserver.admission.pod_security.configuration import Configuration
 from kubette.kube_apiserver.admission.pod_security.policy import PREFIX, PRIVILEGED, Policy, Standard
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 PODS_MAX = 3000  # that are looked at when a namespace's labels change
 PODS_AT_ONCE = 100  # before other requests have their turn

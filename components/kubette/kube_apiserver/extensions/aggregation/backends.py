@@ -5,9 +5,10 @@ The other server trusts --proxy-client-cert-file, and takes the user from the X-
 
 import asyncio
 import ssl
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import codec
+from kubette.apimachinery.objects import Object
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
@@ -18,7 +19,6 @@ from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 TIMEOUT_S = 5.0
 PROBED_MAX = 5  # endpoints; one that answers is enough

@@ -1,11 +1,8 @@
 """Pure: what another server says of itself, made fit to stand in this one's documents. What is malformed must not spoil those for everybody."""
 
-from typing import Any
-
 from kubette.apimachinery import codec, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
-
-Object = dict[str, Any]
 
 _TEXT = Schema("string")
 _TEXTS = Schema("array", items=_TEXT)

@@ -1,16 +1,13 @@
 """The APIServices of what this server answers itself: one for each group-version of custom resources, and all of them available."""
 
-from typing import Any
-
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.bootstrap import objects
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue.discovery import CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
-
-Object = dict[str, Any]
 
 API_SERVICES = ("apiregistration.k8s.io", "apiservices")
 DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")

@@ -5,9 +5,8 @@ from typing import Any
 
 from kubette.apimachinery import jsonpath, schema, timestamps
 from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import keywords
-
-Object = dict[str, Any]
 
 NAME = {"name": "Name", "type": "string", "format": "name", "jsonPath": ".metadata.name"}
 AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}  # of a version that names none

@@ -4,9 +4,9 @@ Every API server runs it. They agree on who gets a contested name: each decides 
 """
 
 import asyncio
-from typing import Any
 
 from kubette.apimachinery import meta, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
 from kubette.component_base import logs
@@ -21,7 +21,6 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 RETRY_S = 1.0
 RETRY_S_MAX = 16.0

@@ -7,9 +7,9 @@ they are read, once for each version and revision. So a webhook that is down fai
 import asyncio
 import uuid
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords
@@ -17,8 +17,6 @@ from kubette.kube_apiserver.custom_schemas.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources import reviews
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, WebhookError
 from kubette.kube_apiserver.storage.record import Record
-
-Object = dict[str, Any]
 
 BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no body above a megabyte
 

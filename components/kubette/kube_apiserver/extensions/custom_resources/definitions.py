@@ -3,10 +3,11 @@
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.api.kinds import Kind, Subresource
 from kubette.apimachinery import gvk, meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.openapi import Published
@@ -18,8 +19,6 @@ from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomSt
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.storage.store import Store
-
-Object = dict[str, Any]
 
 _VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")  # in the order of upstream's discovery
 _SUBRESOURCES = (Subresource("status"), Subresource("scale", group="autoscaling", version="v1", kind="Scale"))

@@ -3,15 +3,12 @@
 Version 2 has no words for null or for alternatives, and clients that read it refuse fields that it does not list: what it cannot say is left open there.
 """
 
-from typing import Any
-
 from kubette.api.kinds import Kind
 from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue.openapi import LIST_META, V2_SCHEMAS
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
-
-Object = dict[str, Any]
 
 _CONVENTIONS = "More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md"
 _EMBEDDED_FIELDS = {

@@ -5,10 +5,9 @@ from typing import Any
 
 from kubette.apimachinery import go_values, object_meta
 from kubette.apimachinery.field_errors import show
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
-
-Object = dict[str, Any]
 
 
 class BadAnswer(Exception):

@@ -3,11 +3,11 @@
 import asyncio
 import weakref
 from collections.abc import Callable
-from typing import Any
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import meta
 from kubette.apimachinery.object_meta import OBJECT_META
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY
 from kubette.component_base import logs
 from kubette.kube_apiserver.catalogue.live import Catalogue
@@ -18,7 +18,6 @@ from kubette.kube_apiserver.storage.store import Store
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 GROUP = "apiextensions.k8s.io"
 RESOURCE = "customresourcedefinitions"

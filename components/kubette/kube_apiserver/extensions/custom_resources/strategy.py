@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import keywords, markers, values
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
 from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
@@ -15,7 +16,6 @@ from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 if TYPE_CHECKING:
     from kubette.kube_apiserver.expressions.schema_rules import Rules
 
-Object = dict[str, Any]
 
 # Rules count on types, presence and sizes: their cost was estimated by them.
 _BLOCKING = frozenset({"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"})

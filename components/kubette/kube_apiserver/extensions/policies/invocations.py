@@ -1,8 +1,9 @@
 """Which policies a request meets: one invocation for each policy, binding and parameter that match, in the order of their names."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import gvk, meta, status
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission import matching
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Version
@@ -14,8 +15,6 @@ from kubette.kube_apiserver.extensions.policies import params
 from kubette.kube_apiserver.extensions.policies.params import Misconfigured
 from kubette.kube_apiserver.extensions.policies.policy import Policy
 from kubette.kube_apiserver.lister import Lister
-
-Object = dict[str, Any]
 
 
 class Invocation(NamedTuple):

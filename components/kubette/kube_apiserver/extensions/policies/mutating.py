@@ -1,10 +1,9 @@
 """MutatingAdmissionPolicy at work: one mutation after another, each on the object as the one before has left it, with its defaults."""
 
-from typing import Any
-
 from kubette.api.cel.admission import Expression
 from kubette.api.cel.program import BUDGET
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
@@ -18,8 +17,6 @@ from kubette.kube_apiserver.extensions.policies.check_metrics import CheckMetric
 from kubette.kube_apiserver.extensions.policies.invocations import Denial, Invocation, Invocations
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 _PATCHERS = {"ApplyConfiguration": patches.with_configuration, "JSONPatch": patches.with_json_patch}
 

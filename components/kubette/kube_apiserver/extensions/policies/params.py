@@ -1,8 +1,7 @@
 """The objects that a binding gives its policy as `params`, and who may name them."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors, go_values, gvk, meta, selectors, status
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.admission.matching import GROUP
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes, UserInfo
@@ -10,8 +9,6 @@ from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.storage import keys
-
-Object = dict[str, Any]
 
 
 class Misconfigured(Exception):

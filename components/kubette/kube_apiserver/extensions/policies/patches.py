@@ -9,9 +9,8 @@ from kubette.api.cel.library.times import Timestamp, duration_text
 from kubette.api.cel.schemas import REQUEST_BYTES_MAX
 from kubette.api.cel.values import Constructed, Duration, Optional, type_of
 from kubette.apimachinery import patch, status, typed, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
-
-Object = dict[str, Any]
 
 
 class MutationError(Exception):

@@ -1,10 +1,9 @@
 """ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the answer."""
 
-from typing import Any
-
 import orjson
 
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
@@ -15,8 +14,6 @@ from kubette.kube_apiserver.extensions.policies.invocations import Denial, Invoc
 from kubette.kube_apiserver.extensions.policies.verdict import Failure, Verdict, compute_verdict
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
-
-Object = dict[str, Any]
 
 _CODES = {"Unauthorized": 401, "Forbidden": 403, "RequestEntityTooLarge": 413}
 _AUDIT_KEY = "validation.policy.admission.k8s.io/validation_failure"

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import orjson
 
 from kubette.apimachinery import meta, patch, status
+from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.kube_apiserver.admission import configuration, matching
 from kubette.kube_apiserver.admission.configuration import ConfigurationError
@@ -28,7 +29,6 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 _ANNOTATIONS = "webhook.admission.k8s.io"
 _CONFIGURATIONS = {"WebhookAdmissionConfiguration": "apiserver.config.k8s.io/v1", "WebhookAdmission": "apiserver.config.k8s.io/v1alpha1"}

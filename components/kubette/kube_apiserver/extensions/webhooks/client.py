@@ -3,17 +3,15 @@
 import math
 import urllib.parse
 from dataclasses import replace
-from typing import Any
 
 import orjson
 
 from kubette.apimachinery import codec, field_errors
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.extensions import connections, services
 from kubette.kube_apiserver.extensions.connections import BadCredentials, Connections, Reply, Unreachable
 from kubette.kube_apiserver.extensions.services import Address, Resolver, Unresolved
 from kubette.kube_apiserver.extensions.webhooks.credentials import ANONYMOUS, Credentials
-
-Object = dict[str, Any]
 
 HEADERS = {"Content-Type": "application/json", "Accept": "application/json, */*"}
 SHOWN_BYTES_MAX = 2048

@@ -8,6 +8,7 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery import meta, validation
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.client import kubeconfig
 from kubette.client.kubeconfig import KubeconfigError
@@ -23,7 +24,6 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-Object = dict[str, Any]
 
 ANSWERS_MAX = 1024  # then the oldest is forgotten
 TIMEOUT_S = 30

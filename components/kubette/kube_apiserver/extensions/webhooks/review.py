@@ -2,15 +2,13 @@
 
 import base64
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import codec, go_values, names, validation
 from kubette.apimachinery.field_errors import show
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
-
-Object = dict[str, Any]
 
 JSON_PATCH = "JSONPatch"
 _V1 = "admission.k8s.io/v1"

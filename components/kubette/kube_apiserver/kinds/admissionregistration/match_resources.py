@@ -2,10 +2,10 @@
 
 from kubette.apimachinery import names
 from kubette.apimachinery.object_meta import label_selector
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds.shared.rules import Errors, all_of, each, struct, text, unique, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 _RULES = each(all_of(struct(resourceNames=each(text(names.path_segment), unique())), rules.validate))
 _MUTABLE = ("*", "CONNECT", "CREATE", "UPDATE")

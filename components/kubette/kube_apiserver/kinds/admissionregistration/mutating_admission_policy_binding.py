@@ -1,10 +1,10 @@
 """Pure: MutatingAdmissionPolicyBinding: where a policy changes objects, and with which parameters."""
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import PolicyBindingStrategy
 from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 
 class MutatingAdmissionPolicyBindingStrategy(PolicyBindingStrategy):

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, Any
 
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import FieldError, invalid
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.shared.rules import Errors, optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler

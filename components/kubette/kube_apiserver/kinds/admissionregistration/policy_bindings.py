@@ -4,11 +4,12 @@ from typing import Any
 
 from kubette.apimachinery import names
 from kubette.apimachinery.object_meta import label_selector
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, Errors, optional, required, struct, text, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 def _name_or_selector(reference: Object, path: str) -> Errors:

@@ -5,13 +5,13 @@ from typing import TYPE_CHECKING
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError, Struct
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, Errors, each, optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler

@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import PolicyBindingStrategy
 from kubette.kube_apiserver.kinds.shared.rules import Errors, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 _TWICE = "must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)"
 _ACTION = word("Audit", "Deny", "Warn")

@@ -4,12 +4,13 @@ from typing import Any
 
 from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import client_config
 from kubette.kube_apiserver.kinds.shared.rules import each
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 

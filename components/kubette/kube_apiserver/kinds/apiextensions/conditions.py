@@ -2,15 +2,14 @@
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords, structure
 from kubette.kube_apiserver.kinds.apiextensions import authorities
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Object = dict[str, Any]
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 APPROVAL_ANNOTATION = "api-approved.kubernetes.io"

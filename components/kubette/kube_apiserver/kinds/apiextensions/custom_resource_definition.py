@@ -5,10 +5,10 @@ Errors name the fields of upstream's internal form, in which what all versions h
 
 import re
 from collections.abc import Iterator
-from typing import Any
 
 from kubette.apimachinery import meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, show
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks
 from kubette.kube_apiserver.custom_schemas.keywords import Node
 from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
@@ -17,7 +17,6 @@ from kubette.kube_apiserver.kinds.shared.rules import required, struct
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
-Object = dict[str, Any]
 Errors = Iterator[FieldError]
 
 SELECTABLE_FIELDS_MAX = 8

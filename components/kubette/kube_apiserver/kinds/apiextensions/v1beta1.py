@@ -1,8 +1,6 @@
 """Pure: a definition as upstream keeps it in etcd to this day, although it no longer serves that version."""
 
-from typing import Any
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 API_VERSION = "apiextensions.k8s.io/v1beta1"
 # What stands once for all versions there, and its name in each.

@@ -1,10 +1,9 @@
 """Pure: the condition `Available` of an APIService."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import meta
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 
 class Availability(NamedTuple):

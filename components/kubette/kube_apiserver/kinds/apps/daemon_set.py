@@ -4,11 +4,12 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object
+from kubette.kube_apiserver.kinds.strategy import Context
 
 Errors = list[FieldError]
 

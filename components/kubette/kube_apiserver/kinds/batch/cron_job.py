@@ -4,12 +4,13 @@ from typing import Any
 
 from kubette.apimachinery import meta, names
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 Errors = list[FieldError]
 

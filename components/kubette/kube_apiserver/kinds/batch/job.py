@@ -4,13 +4,14 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta, names, object_meta, timestamps
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 Errors = list[FieldError]
 

@@ -9,11 +9,11 @@ from typing import Any
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.batch import indexes
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = Iterator[FieldError]
 
 STRICT_SINCE_MINOR = 32  # JobManagedBy is on

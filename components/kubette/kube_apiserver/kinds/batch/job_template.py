@@ -2,9 +2,10 @@
 
 from kubette.apimachinery import field_errors, go_structs, meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, restore
+from kubette.kube_apiserver.kinds.strategy import restore
 
 # MutablePodResourcesForSuspendedJobs and MutableSchedulingDirectivesForSuspendedJobs are on.
 _MUTABLE_RESOURCES_SINCE_MINOR = 36

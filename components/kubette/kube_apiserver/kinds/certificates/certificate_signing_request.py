@@ -6,11 +6,12 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, timestamps
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 Errors = list[FieldError]
 

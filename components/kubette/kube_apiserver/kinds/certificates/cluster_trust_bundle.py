@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, names, object_meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -13,7 +14,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _BYTES_MAX = 1024 * 1024
 

@@ -4,6 +4,7 @@ import base64
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -23,7 +24,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _HOUR_S = 3600
 _DAY_S = 86400

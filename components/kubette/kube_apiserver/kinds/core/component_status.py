@@ -2,8 +2,9 @@
 
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 class ComponentStatusStrategy(Strategy):

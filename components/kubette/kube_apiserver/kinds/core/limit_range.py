@@ -4,10 +4,11 @@ from collections.abc import Callable
 
 from kubette.apimachinery import field_errors, meta, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 Errors = list[FieldError]
 

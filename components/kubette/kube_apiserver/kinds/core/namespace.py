@@ -4,10 +4,11 @@ from typing import Any
 
 from kubette.apimachinery import meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 Errors = list[FieldError]
 

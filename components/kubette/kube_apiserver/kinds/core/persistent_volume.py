@@ -5,11 +5,12 @@ from typing import Any
 
 from kubette.apimachinery import go_structs, names, quantity
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, scheduling_validation, volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 

@@ -5,6 +5,7 @@ from typing import Any
 from kubette.api import qos
 from kubette.apimachinery import go_structs, meta, names
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
@@ -20,7 +21,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 # Since this release `metadata.generation` of pods counts.
 _GENERATION_SINCE_MINOR = 33

@@ -2,10 +2,11 @@
 
 from kubette.api import qos
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, restore
+from kubette.kube_apiserver.kinds.strategy import restore
 
 _RESIZABLE = ("cpu", "memory")
 _SIDES = ("requests", "limits")

@@ -1,14 +1,12 @@
 """Pure: what may be said of a pod in its status, whoever says it (upstream's ValidatePodStatusUpdate)."""
 
-from typing import Any
-
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _LISTS = {"containerStatuses": "containers", "initContainerStatuses": "initContainers", "ephemeralContainerStatuses": "ephemeralContainers"}

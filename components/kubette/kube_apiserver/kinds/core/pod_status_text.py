@@ -4,8 +4,7 @@ from typing import Any, NamedTuple
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import meta, timestamps
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 _TERMINAL_WHILE_DELETED_SINCE_MINOR = 31
 _FAILURE_OUTRANKS_COMPLETION_SINCE_MINOR = 35

@@ -4,12 +4,12 @@ from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps.replica_set import ReplicaSetStrategy
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
 

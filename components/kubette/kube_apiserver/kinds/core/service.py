@@ -5,12 +5,13 @@ from typing import Any
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 Errors = list[FieldError]
 

@@ -7,10 +7,10 @@ from typing import Any
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 NEEDS_NODE_PORT = ("NodePort", "LoadBalancer")

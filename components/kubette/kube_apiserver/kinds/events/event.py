@@ -4,9 +4,9 @@ from typing import Any
 
 from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import event
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
 # What nobody may change of an event that came by events.k8s.io, beside `related` and who reports.

@@ -4,10 +4,11 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, meta
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 # The queues that a request may go to are dealt like cards, out of a number of 60 bits.

@@ -1,12 +1,10 @@
 """Pure: AppArmor profiles were written as annotations before they had fields (upstream's `applyAppArmorVersionSkew`, `ValidateAppArmorPodAnnotations`)."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _PREFIX = "container.apparmor.security.beta.kubernetes.io/"

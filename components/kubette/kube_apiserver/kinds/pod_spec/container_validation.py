@@ -4,11 +4,11 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _PROTOCOLS = ("SCTP", "TCP", "UDP")

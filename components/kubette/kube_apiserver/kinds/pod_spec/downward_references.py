@@ -5,8 +5,8 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 IN_VARIABLES = (

@@ -1,12 +1,10 @@
 """Pure: the variables of a container (upstream's `ValidateEnv`, `ValidateEnvFrom`)."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 

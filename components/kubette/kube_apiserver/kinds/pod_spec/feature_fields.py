@@ -4,15 +4,14 @@ What an object has from a time when the feature was on stays.
 """
 
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from kubette.api.pod_containers import all_containers
+from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Places = Iterator[tuple[Object, str]]
 
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")

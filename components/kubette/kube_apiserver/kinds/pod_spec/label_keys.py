@@ -1,11 +1,8 @@
 """Pure: `matchLabelKeys` and `mismatchLabelKeys`. A new pod's own values for these labels are merged into the selector beside them."""
 
-from typing import Any
-
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Object = dict[str, Any]
 
 AFFINITY_SINCE_MINOR = 31  # MatchLabelKeysInPodAffinity is on
 _SPREAD_MERGE_SINCE_MINOR = 34  # MatchLabelKeysInPodTopologySpreadSelectorMerge is on

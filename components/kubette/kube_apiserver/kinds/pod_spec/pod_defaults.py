@@ -1,13 +1,10 @@
 """Pure: defaults of pods and pod templates (upstream's `pkg/apis/core/v1/defaults.go`)."""
 
-from typing import Any
-
 from kubette.api import pod_resources
 from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import quantity
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-
-Object = dict[str, Any]
 
 _IMAGE_NAME_LENGTH_MAX = 255
 DEFAULT_MODE = 0o644

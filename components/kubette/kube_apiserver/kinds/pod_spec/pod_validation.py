@@ -1,10 +1,9 @@
 """Pure: what a valid pod spec is (upstream's `ValidatePodSpec`)."""
 
-from typing import Any
-
 from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
     container_validation,
@@ -15,7 +14,6 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared import field_checks
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 DNS_NAMESERVERS_MAX = 3

@@ -1,14 +1,11 @@
 """Pure: what the API server warns of in pods and templates (upstream: `pkg/api/pod/warnings.go`)."""
 
-from typing import Any
-
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import meta, names
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Object = dict[str, Any]
 
 _MORE_NODE_LABELS_SINCE_MINOR = 31
 _PORT_NAMES_SINCE_MINOR = 33

@@ -7,10 +7,10 @@ import re
 
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import container_validation, label_keys, volume_sources
 from kubette.kube_apiserver.kinds.shared import addresses
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 Errors = list[FieldError]
 

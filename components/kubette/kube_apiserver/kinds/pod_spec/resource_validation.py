@@ -4,9 +4,9 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _OF_CONTAINERS = frozenset({"cpu", "memory", "ephemeral-storage"})

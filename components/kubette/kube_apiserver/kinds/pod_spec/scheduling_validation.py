@@ -4,8 +4,8 @@ from typing import Any
 
 from kubette.apimachinery import field_errors, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")

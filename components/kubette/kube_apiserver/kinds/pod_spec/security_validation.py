@@ -1,14 +1,13 @@
 """Pure: the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`, `ValidateSecurityContext`)."""
 
 import re
-from typing import Any
 
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import field_checks
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")

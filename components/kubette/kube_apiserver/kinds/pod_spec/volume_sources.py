@@ -5,14 +5,13 @@ Most sources are of storage that nobody can reach from here. They are checked ne
 
 import re
 from collections.abc import Callable
-from typing import Any
 
 from kubette.apimachinery import field_errors, names, object_meta, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 FILE_MODE_MAX = 0o777

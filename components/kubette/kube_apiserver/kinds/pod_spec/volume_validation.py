@@ -1,12 +1,10 @@
 """Pure: volumes of pods and how containers mount them (upstream's `ValidateVolumes`, `ValidateVolumeMounts`)."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")

@@ -4,11 +4,12 @@ from typing import Any
 
 from kubette.apimachinery import names, object_meta
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 

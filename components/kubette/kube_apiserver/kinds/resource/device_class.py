@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery import names
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -15,7 +16,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 def _is_extended_resource(name: str) -> bool:

@@ -4,6 +4,7 @@ from functools import partial
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
@@ -22,7 +23,6 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     unique,
     word,
 )
-from kubette.kube_apiserver.kinds.strategy import Object
 
 _ITEMS_MAX = 32
 _NO_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
@@ -14,7 +15,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _SELECTOR = struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL))
 

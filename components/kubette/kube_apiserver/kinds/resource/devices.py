@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from kubette.apimachinery import codec, field_errors, names
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL_VALUE,
@@ -23,7 +24,6 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object
 
 POSITIVE = at_least(1, "must be greater than zero")
 _PARAMETERS_BYTES_MAX = 10 * 1024

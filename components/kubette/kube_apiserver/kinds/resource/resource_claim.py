@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import device_requests, devices
@@ -23,7 +24,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _NETWORK = struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique()))

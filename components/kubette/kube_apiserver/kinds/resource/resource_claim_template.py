@@ -3,11 +3,12 @@
 from typing import Any
 
 from kubette.apimachinery import object_meta
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
 from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 class ResourceClaimTemplateStrategy(Strategy):

@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import counters, devices, request_policy
@@ -24,7 +25,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     unique,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32

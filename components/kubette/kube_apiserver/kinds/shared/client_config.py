@@ -1,13 +1,12 @@
 """Pure: defaults and validation of a `clientConfig`, the way to a webhook."""
 
 import re
-from typing import Any
 
 from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _FORM = "; desired format: https://host[/path]"

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 
-Object = dict[str, Any]
 # By feature gate, paths such as `spec.devices.capacity.*.requestPolicy`: lists are passed through, `*` is every entry of a map.
 Gated = Mapping[str, tuple[str, ...]]
 # The same paths, by the first minor release that keeps them.

@@ -1,12 +1,10 @@
 """Pure: where a load balancer says that a Service or an Ingress is reached."""
 
-from typing import Any
-
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 
-Object = dict[str, Any]
 Errors = list[FieldError]
 
 _HOSTNAME = rules.struct(

@@ -2,9 +2,10 @@
 
 from kubette.apimachinery import names, object_meta, quantity
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 Errors = list[FieldError]
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.apimachinery import meta, names
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -14,7 +15,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Object, Strategy
+from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _STATUS = struct(resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS)
 _ENDS = {"Succeeded": "success", "Failed": "failed"}

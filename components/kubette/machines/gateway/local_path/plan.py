@@ -1,13 +1,11 @@
 """Pure: which claims get a volume, what that volume is, when its folder goes, and how a claim grows."""
 
 from collections.abc import Iterable
-from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import go_template, meta, quantity
+from kubette.apimachinery.objects import Object
 from kubette.machines import spec
-
-Object = dict[str, Any]
 
 PROVISIONER = "rancher.io/local-path"
 BASE = "/var/local-path-provisioner"  # kind's

@@ -2,10 +2,10 @@
 
 import asyncio
 import uuid
-from typing import Any
 
 from kubette.api import volumes
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Controller, NotYetError, Result
 from kubette.client.informer import InformerFactory
@@ -15,8 +15,6 @@ from kubette.machines import layout, spec
 from kubette.machines.gateway.local_path import folders, plan
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
-
-Object = dict[str, Any]
 
 log = logs.logger(__name__)
 

@@ -1,11 +1,9 @@
 """Pure: how the API of resource metrics describes itself, and its tables."""
 
 import re
-from typing import Any
 
 from kubette.apimachinery import quantity
-
-Object = dict[str, Any]
+from kubette.apimachinery.objects import Object
 
 GROUP, VERSION = "metrics.k8s.io", "v1beta1"
 API_VERSION = f"{GROUP}/{VERSION}"

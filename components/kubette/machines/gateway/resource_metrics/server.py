@@ -2,11 +2,11 @@
 
 import contextlib
 import ssl
-from typing import Any
 
 from aiohttp import web
 
 from kubette.apimachinery import meta, status, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCertificates
@@ -18,8 +18,6 @@ from kubette.machines.gateway.resource_metrics import documents
 from kubette.machines.gateway.resource_metrics.documents import API_VERSION, GROUP, KINDS, ROOT, VERSION
 from kubette.machines.gateway.resource_metrics.scraper import Scraper
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
-
-Object = dict[str, Any]
 
 
 class MetricsServer:

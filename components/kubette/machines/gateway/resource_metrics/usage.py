@@ -1,11 +1,10 @@
 """Pure: what a node and its containers use, from two summaries of its kubelet."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.apimachinery import quantity, timestamps
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
-
-Object = dict[str, Any]
 
 STAMP_ERROR_S = 2.0  # between two times that are told in whole seconds
 

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 
 from kubette.api import releases
+from kubette.apimachinery.objects import Object
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts, Object
+from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")

@@ -2,8 +2,9 @@
 
 from collections.abc import Iterator
 
+from kubette.apimachinery.objects import Object
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts, Object
+from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _PRESSURES = {

@@ -5,8 +5,9 @@ from collections.abc import Iterator
 
 from kubette.api import taints, volumes
 from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, Object
+from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 UNSCHEDULED_S = 10.0
