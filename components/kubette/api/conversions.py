@@ -68,9 +68,12 @@ def _is_cpu_utilization(metric: dict[str, Any], value_field: str) -> bool:
 
 def _hpa_to_v1(obj: Object) -> Object:
     """What v1 cannot say travels in annotations, as upstream's conversion does."""
-    spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
-    metrics, current = spec.pop("metrics", None) or [], status.pop("currentMetrics", None) or []
-    others, other_current = [], []
+    spec = dict(obj.get("spec") or {})
+    status = dict(obj.get("status") or {})
+    metrics = spec.pop("metrics", None) or []
+    current = status.pop("currentMetrics", None) or []
+    others = []
+    other_current = []
     if status:
         status.setdefault("currentReplicas", 0)  # v1 always writes it
     for metric in metrics:
@@ -93,7 +96,8 @@ def _hpa_to_v1(obj: Object) -> Object:
 
 
 def _hpa_to_v2(obj: Object) -> Object:
-    spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
+    spec = dict(obj.get("spec") or {})
+    status = dict(obj.get("status") or {})
     annotations = (obj.get("metadata") or {}).get("annotations") or {}
 
     def carried(name: str, part: str, field: str) -> Any:

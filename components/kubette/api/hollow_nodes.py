@@ -13,7 +13,9 @@ from kubette.apimachinery import meta, names, quantity, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.component_base.config_shape import Between, Required, ShapeError, decode, duration
 
-LABEL, POOL_LABEL, ANNOTATION_PREFIX = "kubette.io/hollow", "kubette.io/pool", "hollow.kubette.io/"
+LABEL = "kubette.io/hollow"
+POOL_LABEL = "kubette.io/pool"
+ANNOTATION_PREFIX = "hollow.kubette.io/"
 NODES_MAX = 5000  # upstream's own limit for a cluster
 CAPACITY = {"cpu": "32", "memory": "128Gi", "ephemeral-storage": "1Ti", "pods": "110"}
 READY, NOT_READY, UNREACHABLE = STATES = ("Ready", "NotReady", "Unreachable")
@@ -57,7 +59,8 @@ POD_SETTINGS = {
     "logs": str,
 }
 NODE_SETTINGS = {"state": STATES, "pressure": _some_of("Memory", "Disk", "PID")}
-_KEY, _VALUE = _checked(names.qualified_name), _checked(names.label_value)
+_KEY = _checked(names.qualified_name)
+_VALUE = _checked(names.label_value)
 _STAGE = {"selector": selectors.parse_label_selector, "share": Between(0.0, 1.0), **dict.fromkeys(("after", "jitter", "for"), duration)}
 _POOL = {
     "name": Required(_checked(names.dns1123_label)),
@@ -136,7 +139,8 @@ def _node(pool: Object, number: int) -> Node:
 
 def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: float) -> Behaviour:
     settings: Object = {}
-    until, mistakes = math.inf, []
+    until = math.inf
+    mistakes = []
     for index, stage in enumerate(stages):
         if stage.get("selector", selectors.Selector()).matches(meta.labels(subject)) and lot(f"{meta.uid(subject)} share {index}") < stage.get(
             "share", 1
@@ -147,7 +151,8 @@ def _behaviour(subject: Object, stages: Sequence[Object], known: Object, now: fl
             if now < begins:
                 until = min(until, begins)
             elif now < ends:
-                settings, until = settings | stage["set"], min(until, ends)
+                settings = settings | stage["set"]
+                until = min(until, ends)
     for name, text in meta.annotations(subject).items():
         if name.startswith(ANNOTATION_PREFIX):
             try:

@@ -20,14 +20,16 @@ def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:
 
 def term_matches(term: Object, labels: Mapping[str, str], name: str) -> bool:
     """All requirements of a term hold; an empty term matches nothing."""
-    expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
+    expressions = term.get("matchExpressions") or ()
+    fields = term.get("matchFields") or ()
     if not expressions and not fields:
         return False
     return all(_matches(e, labels) for e in expressions) and all(_matches(f, {"metadata.name": name}) for f in fields)
 
 
 def _matches(requirement: Object, values: Mapping[str, str]) -> bool:
-    key, operator = requirement["key"], requirement["operator"]
+    key = requirement["key"]
+    operator = requirement["operator"]
     wanted: list[str] = requirement.get("values") or []
     value = values.get(key)
     match operator:

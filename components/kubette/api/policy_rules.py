@@ -41,7 +41,8 @@ def _covers(owner: Rule, single: Rule) -> bool:
     groups = owner.get("apiGroups") or ()
     if "*" not in groups and single["apiGroups"][0] not in groups:
         return False
-    resources, resource = owner.get("resources") or (), single["resources"][0]
+    resources = owner.get("resources") or ()
+    resource = single["resources"][0]
     base, _, sub = resource.partition("/")
     if not ("*" in resources or resource in resources or (sub and f"*/{sub}" in resources) or (not sub and base in resources)):
         return False

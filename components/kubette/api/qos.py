@@ -4,7 +4,9 @@ from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 
-GUARANTEED, BURSTABLE, BEST_EFFORT = "Guaranteed", "Burstable", "BestEffort"
+GUARANTEED = "Guaranteed"
+BURSTABLE = "Burstable"
+BEST_EFFORT = "BestEffort"
 
 
 def qos_class(pod: Object) -> str:

@@ -120,7 +120,8 @@ def covers(quota: Object, group_resource: str, obj: Object) -> bool:
 
 def matches(expression: Mapping[str, Any], group_resource: str, obj: Object) -> bool:
     """Whether an object is in a scope. Only pods, and claims of a VolumeAttributesClass, are in any."""
-    name, spec = expression["scopeName"], obj.get("spec") or {}
+    name = expression["scopeName"]
+    spec = obj.get("spec") or {}
     if group_resource == "persistentvolumeclaims" and name == "VolumeAttributesClass":
         return any(_selects(expression, one) for one in attributes_classes(obj) or {""})
     if group_resource != "pods":

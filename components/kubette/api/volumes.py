@@ -102,7 +102,8 @@ def requested(claim: Object) -> quantity.Quantity:
 
 def reserved_for(volume: Object, claim: Object) -> Object:
     """The volume with the reference that keeps it for the claim; marked as ours to undo unless somebody had reserved it already."""
-    metadata, reference = dict(volume["metadata"]), volume["spec"].get("claimRef")
+    metadata = dict(volume["metadata"])
+    reference = volume["spec"].get("claimRef")
     if not reference:
         metadata["annotations"] = {**(metadata.get("annotations") or {}), BOUND_BY_CONTROLLER: "yes"}
     return {**volume, "metadata": metadata, "spec": {**volume["spec"], "claimRef": claim_ref(claim)}}

@@ -23,7 +23,9 @@ def flags() -> FlagSet:
 
 def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
     """What follows the verb is kubectl's, but for --name, which it does not have."""
-    own, theirs, rest = list[str](), list[str](), list(words)
+    own = list[str]()
+    theirs = list[str]()
+    rest = list(words)
     while rest:
         word = rest.pop(0)
         if word == "--name":

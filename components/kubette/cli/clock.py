@@ -73,7 +73,8 @@ def _seconds(word: str) -> float:
 
 
 def _report(clock: Clock) -> dict[str, Any]:
-    own, of_machines = clock.setting(), {name: clock.setting(name) for name in clock.machines}
+    own = clock.setting()
+    of_machines = {name: clock.setting(name) for name in clock.machines}
     machines = [
         {"name": name, "time": timestamps.format_time(clock.now(name)), "skewSeconds": round(setting.skew_s, 3), "drift": setting.drift}
         for name, setting in of_machines.items()

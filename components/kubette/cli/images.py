@@ -34,7 +34,8 @@ def run(options: Options) -> int:
 
 
 def _show(root: Path) -> None:
-    contents, users = index.read(root), image_users.everywhere(layout.home())
+    contents = index.read(root)
+    users = image_users.everywhere(layout.home())
     rows = []
     for image in contents.images.values():
         clusters = ",".join(sorted({user.cluster for user in users if image.id in user.in_use}))

@@ -16,10 +16,12 @@ class Typed:
         folders = environ.get("PATH", "").split(os.pathsep)
         if "UV" in environ:  # uv puts the environment's programs on the PATH of what it runs, not on the user's
             folders = [folder for folder in folders if Path(folder) != ours["kubette"].parent]
-        self._ours, self._path = ours, os.pathsep.join(folders)
+        self._ours = ours
+        self._path = os.pathsep.join(folders)
 
     def __call__(self, name: str) -> str:
-        ours, found = self._ours[name], shutil.which(name, path=self._path)
+        ours = self._ours[name]
+        found = shutil.which(name, path=self._path)
         # Any kubectl will do; another kubette may be of another release.
         if found and (name == "kubectl" or Path(found).resolve() == ours.resolve()):
             return name
@@ -32,8 +34,10 @@ def _flag(cluster: spec.Cluster) -> str:
 
 def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
     """After `--machines-only`."""
-    name, first = _flag(cluster), cluster.control_planes[0].name
-    kubectl, kubette = typed("kubectl"), typed("kubette")
+    name = _flag(cluster)
+    first = cluster.control_planes[0].name
+    kubectl = typed("kubectl")
+    kubette = typed("kubette")
     several = f" --control-plane-endpoint={cluster.endpoint} --upload-certs" if len(cluster.control_planes) > 1 else ""
     return [
         f"  {kubette} ssh{name} {first}",
@@ -45,8 +49,10 @@ def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
 
 def of_cluster(cluster: spec.Cluster, typed: Typed) -> list[str]:
     """First commands for a cluster that is up."""
-    name, worker = _flag(cluster), (cluster.workers or cluster.control_planes)[0].name
-    kubectl, kubette = typed("kubectl"), typed("kubette")
+    name = _flag(cluster)
+    worker = (cluster.workers or cluster.control_planes)[0].name
+    kubectl = typed("kubectl")
+    kubette = typed("kubette")
     return [
         f"  {kubectl} get nodes",
         f"  {kubectl} create deployment web --image=nginx --replicas=3 && {kubectl} expose deployment web --port=80",

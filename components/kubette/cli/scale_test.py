@@ -32,7 +32,8 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     (name,) = common_flags.arguments(options, USAGE, 1, 1)
-    shipped, folder = shipped_files.MANIFESTS / "scale" / name, Path(options.report_dir)
+    shipped = shipped_files.MANIFESTS / "scale" / name
+    folder = Path(options.report_dir)
     try:
         test = steps.read(config_file.read_document(shipped if shipped.exists() and not Path(name).exists() else name, strict=True))
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))

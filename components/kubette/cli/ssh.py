@@ -17,7 +17,8 @@ def flags() -> FlagSet:
 
 def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
     """Flags end at the machine's name."""
-    rest, own = list(words), []
+    rest = list(words)
+    own = []
     while rest and rest[0].startswith("-"):
         own.append(rest.pop(0))
         if own[-1] == "--name" and rest:

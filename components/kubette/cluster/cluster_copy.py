@@ -23,7 +23,8 @@ def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
     """Fills `target`, an existing folder, but for its cluster.json, which is answered. The process must have one thread. Raises CommandError."""
     cluster = dataclasses.replace(source.load(), name=target.root.name)
     complaints, complain = os.pipe()
-    parent, child = os.getpid(), os.fork()
+    parent = os.getpid()
+    child = os.fork()
     if child == 0:
         code = 1
         try:

@@ -14,7 +14,8 @@ from kubette.machines import client, layout
 from kubette.stdx import files
 
 Record = dict[str, Any]
-HIT, HEALED = "hit", "healed"
+HIT = "hit"
+HEALED = "healed"
 DAEMON_END_TIMEOUT_S = 10.0
 BYTES_MAX = 8 << 20  # some ten thousand faults
 

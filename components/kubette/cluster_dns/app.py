@@ -29,7 +29,9 @@ from kubette.component_base.run import StartupError
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
-_HEALTH, _READY, _METRICS = ":8080", ":8181", ":9153"
+_HEALTH = ":8080"
+_READY = ":8181"
+_METRICS = ":9153"
 log = logs.logger(__name__)
 
 _RELOAD_S = 30.0  # the plugin's default interval

@@ -15,7 +15,9 @@ _IN_FLIGHT_MAX = 4096  # queries beyond are dropped: the client asks again
 
 class _Udp(asyncio.DatagramProtocol):
     def __init__(self, resolver: Resolver, scope: Scope) -> None:
-        self._resolver, self._scope, self._in_flight = resolver, scope, 0
+        self._resolver = resolver
+        self._scope = scope
+        self._in_flight = 0
         self._transport: Any = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

@@ -89,10 +89,12 @@ _POWERSHELL = r"""# powershell completion for @NAME@
 
 Register-ArgumentCompleter -Native -CommandName '@NAME@' -ScriptBlock {
     param($begun, $line, $cursor)
-    $words = @($line.CommandElements | Where-Object { $_.Extent.EndOffset -lt $cursor } | ForEach-Object { $_.ToString() })
+    $words = @($line.CommandElements | Where-Object { $_.Extent.EndOffset -lt $cursor } |
+        ForEach-Object { $_.ToString() })
     $program, $rest = $words
     # An empty argument gets lost on its way to a program before PowerShell 7.3.
-    $empty = if ($PSVersionTable.PSVersion -lt [version]'7.3.0' -or $PSNativeCommandArgumentPassing -eq 'Legacy') { '""' } else { '' }
+    $legacy = $PSVersionTable.PSVersion -lt [version]'7.3.0' -or $PSNativeCommandArgumentPassing -eq 'Legacy'
+    $empty = if ($legacy) { '""' } else { '' }
     $last = if ($begun -eq '') { $empty } else { $begun }
     $answer = @(& $program @QUESTION@ @rest $last 2>$null)
     foreach ($each in ($answer | Select-Object -SkipLast 1)) {

@@ -64,7 +64,12 @@ def install(config: Logging) -> None:
             outputs = {}
             break
         try:
-            outputs[name] = sys.stderr if name in ("default", "stderr") else sys.stdout if name == "stdout" else open(name, "a")  # noqa: SIM115
+            if name in ("default", "stderr"):
+                outputs[name] = sys.stderr
+            elif name == "stdout":
+                outputs[name] = sys.stdout
+            else:
+                outputs[name] = open(name, "a")  # noqa: SIM115
         except OSError as error:
             raise StartupError(f'couldn\'t open sink "{name}": open {name}: {(error.strerror or str(error)).lower()}') from error
     logs.set_verbosity(DEBUG_VERBOSITY if config.level == "debug" else 0)

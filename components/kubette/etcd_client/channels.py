@@ -62,10 +62,12 @@ class Channels:
 
 class _Channel:
     def __init__(self, endpoint: str, context: ssl.SSLContext | None) -> None:
-        self._url, self._context = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}"), context
+        self._url = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
+        self._context = context
         self._connection: Connection | None = None
         self._dialling = asyncio.Lock()
-        self._failure, self._failed_at = "", -math.inf
+        self._failure = ""
+        self._failed_at = -math.inf
 
     async def connected(self, timeout_s: float) -> Connection:
         """Raises a definite EtcdError."""
@@ -85,7 +87,8 @@ class _Channel:
             raise EtcdError(Code.UNAVAILABLE, f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}", definite=True)
 
     async def _dial(self) -> Connection:
-        loop, url = asyncio.get_running_loop(), self._url
+        loop = asyncio.get_running_loop()
+        url = self._url
         new = functools.partial(Connection, "https" if self._context else "http", url.netloc or "localhost")
         if url.scheme == "unix":
             _, connection = await loop.create_unix_connection(new, url.netloc + url.path)

@@ -48,7 +48,8 @@ class Client:
         patience_s: float = PATIENCE_S,
     ) -> None:
         self._channels = Channels(endpoints, ca_file, cert_file, key_file)
-        self._timeout_s, self._patience_s = timeout_s, patience_s
+        self._timeout_s = timeout_s
+        self._patience_s = patience_s
 
     async def close(self) -> None:
         await self._channels.close()

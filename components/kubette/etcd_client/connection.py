@@ -17,24 +17,39 @@ from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
-ACK, END_STREAM, END_HEADERS, PADDED, HAS_PRIORITY = 1, 1, 4, 8, 32
+ACK = 1
+END_STREAM = 1
+END_HEADERS = 4
+PADDED = 8
+HAS_PRIORITY = 32
 HEADER_TABLE_SIZE, ENABLE_PUSH, MAX_CONCURRENT_STREAMS, INITIAL_WINDOW_SIZE = range(1, 5)
-REFUSED_STREAM, CANCEL = 7, 8
+REFUSED_STREAM = 7
+CANCEL = 8
 
-KEEPALIVE_S, KEEPALIVE_TIMEOUT_S = 30.0, 10.0  # those of upstream's API server
+# those of upstream's API server
+KEEPALIVE_S = 30.0
+KEEPALIVE_TIMEOUT_S = 10.0
 WINDOW = 8 << 20  # how far a server may be ahead of a call's reader
-_DEFAULT_WINDOW, _FRAME_BYTES_MAX, _STREAM_ID_MAX = 65535, 16384, 2**31 - 1
+_DEFAULT_WINDOW = 65535
+_FRAME_BYTES_MAX = 16384
+_STREAM_ID_MAX = 2**31 - 1
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-_FRAME, _SETTING, _MESSAGE = struct.Struct(">IBI"), struct.Struct(">HI"), struct.Struct(">BI")
+_FRAME = struct.Struct(">IBI")
+_SETTING = struct.Struct(">HI")
+_MESSAGE = struct.Struct(">BI")
 
 
 class Call:
     """One request and the messages that answer it. Whoever began it closes it."""
 
     def __init__(self, connection: "Connection", stream: int, request: bytes, is_unary: bool, window: int) -> None:
-        self._connection, self.stream, self.is_unary, self.send_window = connection, stream, is_unary, window
+        self._connection = connection
+        self.stream = stream
+        self.is_unary = is_unary
+        self.send_window = window
         self.unsent = memoryview(_MESSAGE.pack(0, len(request)) + request)
-        self.received, self.unacknowledged = bytearray(), 0
+        self.received = bytearray()
+        self.unacknowledged = 0
         self.failure: EtcdError | None = None
         self.has_ended = False
         self.news = asyncio.Event()
@@ -72,16 +87,21 @@ class Connection(asyncio.Protocol):
     _transport: asyncio.Transport
 
     def __init__(self, scheme: str, authority: str) -> None:
-        self.refusal, self.settled = "", asyncio.Event()
+        self.refusal = ""
+        self.settled = asyncio.Event()
         self._loop = asyncio.get_running_loop()
         self._target = [(":method", "POST"), (":scheme", scheme), (":authority", authority)]
         self._calls: dict[int, Call] = {}
         self._sending: dict[int, Call] = {}
         self._has_room = asyncio.Event()
-        self._next_stream, self._calls_max = 1, _STREAM_ID_MAX
+        self._next_stream = 1
+        self._calls_max = _STREAM_ID_MAX
         self._send_window = self._first_window = _DEFAULT_WINDOW
-        self._in, self._out, self._unacknowledged = b"", bytearray(_PREFACE), 0
-        self._header_block, self._header_flags = b"", 0
+        self._in = b""
+        self._out = bytearray(_PREFACE)
+        self._unacknowledged = 0
+        self._header_block = b""
+        self._header_flags = 0
         self._has_heard = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -110,7 +130,8 @@ class Connection(asyncio.Protocol):
 
     def _check_silence(self, has_pinged: bool) -> None:
         # Without a call under way a server takes pings amiss.
-        is_silent, self._has_heard = not self._has_heard and bool(self._calls or has_pinged), False
+        is_silent = not self._has_heard and bool(self._calls or has_pinged)
+        self._has_heard = False
         if is_silent and has_pinged:
             self.close("keepalive ping failed to receive ACK within timeout")
             return
@@ -145,7 +166,8 @@ class Connection(asyncio.Protocol):
     def end(self, call: Call, failure: EtcdError | None, *, is_cut_off: bool = False) -> None:
         del self._calls[call.stream]
         self._sending.pop(call.stream, None)
-        call.has_ended, call.failure = True, failure
+        call.has_ended = True
+        call.failure = failure
         call.news.set()
         self._has_room.set()
         if is_cut_off:
@@ -165,7 +187,8 @@ class Connection(asyncio.Protocol):
     def _send_requests(self) -> None:
         for call in list(self._sending.values()):
             while (size := min(len(call.unsent), call.send_window, self._send_window, _FRAME_BYTES_MAX)) > 0:
-                piece, call.unsent = call.unsent[:size], call.unsent[size:]
+                piece = call.unsent[:size]
+                call.unsent = call.unsent[size:]
                 call.send_window -= size
                 self._send_window -= size
                 self._send(DATA, END_STREAM if call.is_unary and not call.unsent else 0, call.stream, piece)
@@ -179,14 +202,17 @@ class Connection(asyncio.Protocol):
         self._out += payload
 
     def _flush(self) -> None:
-        out, self._out = self._out, bytearray()
+        out = self._out
+        self._out = bytearray()
         if not self._transport.is_closing():
             self._transport.write(bytes(out))
 
     # In
 
     def data_received(self, data: bytes) -> None:
-        data, at, self._has_heard = self._in + data, 0, True
+        data = self._in + data
+        at = 0
+        self._has_heard = True
         try:
             while len(data) - at >= _FRAME.size:
                 length_and_kind, flags, stream = _FRAME.unpack_from(data, at)
@@ -202,7 +228,8 @@ class Connection(asyncio.Protocol):
             self.close(f"error reading from server: http2: {error}")
 
     def _frame(self, kind: int, flags: int, stream: int, payload: bytes) -> None:
-        call, size = self._calls.get(stream), len(payload)
+        call = self._calls.get(stream)
+        size = len(payload)
         if kind in (DATA, HEADERS) and flags & PADDED:
             payload = payload[1 : size - payload[0]]
         if kind == DATA:
@@ -236,7 +263,8 @@ class Connection(asyncio.Protocol):
 
     def _headers(self, call: Call | None, kind: int, flags: int, payload: bytes) -> None:
         if kind == HEADERS:
-            self._header_block, self._header_flags = payload[5:] if flags & HAS_PRIORITY else payload, flags
+            self._header_block = payload[5:] if flags & HAS_PRIORITY else payload
+            self._header_flags = flags
         elif len(self._header_block) > WINDOW:
             raise ValueError("header block too large")
         else:

@@ -12,7 +12,8 @@ class BusError(Exception):
 
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)
-        self.name, self.message = name.rpartition(".")[2], message
+        self.name = name.rpartition(".")[2]
+        self.message = message
 
 
 class NotBooted(Exception):

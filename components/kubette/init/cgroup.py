@@ -38,7 +38,10 @@ def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
 
 def limits(resources: Mapping[str, Amount]) -> control_groups.Limits:
     """A unit's settings as numbers for this machine."""
-    cpu, weight, memory, tasks = (resources.get(key, Amount()) for key in ("CPUQuota", "CPUWeight", "MemoryMax", "TasksMax"))
+    cpu = resources.get("CPUQuota", Amount())
+    weight = resources.get("CPUWeight", Amount())
+    memory = resources.get("MemoryMax", Amount())
+    tasks = resources.get("TasksMax", Amount())
     return control_groups.Limits(
         cpu_weight=weight.number,
         cpu_quota_us=max(cpu.of(control_groups.CPU_PERIOD_US), QUOTA_US_MIN) if cpu.percent else 0,

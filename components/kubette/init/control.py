@@ -40,7 +40,8 @@ class Connection:
 
     def __init__(self, manager: Manager, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.manager = manager
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         self._closers: list[Callable[[], None]] = []
         self._subscribed = False
         self._calls = 0
@@ -163,7 +164,8 @@ def _runner(manager: Manager, name: str) -> ServiceRunner:
 
 async def _job(connection: Connection, params: dict[str, Any], job_type: str) -> dict[str, Any]:
     """Run a job to its end. Answers `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`, `…JobCanceled`."""
-    name, manager = _name(params), connection.manager
+    name = _name(params)
+    manager = connection.manager
     if "@." in name:
         raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit name {name} is missing the instance name.")
     if job_type == STOP and name not in manager.units and manager.unit(name).loaded.load_state == "not-found":
@@ -341,7 +343,8 @@ async def _get_unit_by_pid(connection: Connection, params: dict[str, Any]) -> An
 
 async def _start_transient(connection: Connection, params: dict[str, Any]) -> Any:
     """Make and start a unit; answers its properties. When the start fails the error is that of StartUnit, and the unit stays listed."""
-    manager, name = connection.manager, _name(params)
+    manager = connection.manager
+    name = _name(params)
     if manager.going_down:
         raise MethodError("ShuttingDown", f"Failed to start {name}: the machine is going down.")
     unit = manager.add_transient(name, params["properties"])

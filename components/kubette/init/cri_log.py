@@ -39,7 +39,8 @@ class LineFormatter:
 
     def finish(self, now_ns: int) -> bytes:
         """At the end of the stream: what is left is a partial line."""
-        rest, self._pending = self._pending, b""
+        rest = self._pending
+        self._pending = b""
         return f"{timestamp(now_ns)} {self.stream} P ".encode() + rest + b"\n" if rest else b""
 
     @staticmethod

@@ -16,7 +16,8 @@ from kubette.component_base import hostname
 from kubette.init import unit_file
 from kubette.stdx import boot_id, files, saved_text
 
-_STATIC, _INFO = Path("/etc/hostname"), Path("/etc/machine-info")
+_STATIC = Path("/etc/hostname")
+_INFO = Path("/etc/machine-info")
 _CHASSIS = ("desktop", "laptop", "convertible", "server", "tablet", "handset", "watch", "embedded", "vm", "container")
 # Command → (variable of /etc/machine-info, what it is when nobody has said, its name in messages).
 _SETTINGS = {
@@ -73,7 +74,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(words: list[str]) -> int:
-    which, form, names = set(), "off", []
+    which = set()
+    form = "off"
+    names = []
     for word in words:
         option, _, value = word.partition("=")
         if word in ("--static", "--transient", "--pretty"):
@@ -129,7 +132,8 @@ def _write_info(variable: str, value: str) -> None:
 
 def _set_name(text: str, which: set[str]) -> int:
     """Without an option all three change; a text that is no host's name is kept as the pretty one."""
-    chosen, name = which or {"static", "transient", "pretty"}, text
+    chosen = which or {"static", "transient", "pretty"}
+    name = text
     if "pretty" in chosen:
         is_plain = not which and hostname.is_valid(text)
         _write_info("PRETTY_HOSTNAME", "" if is_plain else text)
@@ -145,8 +149,11 @@ def _set_name(text: str, which: set[str]) -> int:
 
 
 def _status(which: set[str], form: str) -> int:
-    info, release, current = _info(), _variables(Path("/etc/os-release")), os.uname().nodename
-    static, pretty = hostname.of_file(_read(_STATIC)), info.get("PRETTY_HOSTNAME", "")
+    info = _info()
+    release = _variables(Path("/etc/os-release"))
+    current = os.uname().nodename
+    static = hostname.of_file(_read(_STATIC))
+    pretty = info.get("PRETTY_HOSTNAME", "")
     if which:
         print(next(text for kind, text in (("static", static), ("pretty", pretty), ("transient", current), ("current", current)) if kind in which))
         return 0

@@ -16,7 +16,8 @@ class InstallError(Exception):
 
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)
-        self.name, self.message = name, message
+        self.name = name
+        self.message = message
 
 
 def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONFIG_DIRECTORY) -> list[tuple[str, str]]:
@@ -32,7 +33,8 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
     """Make the links; answers whether the units have an [Install] section, and what changed. Raises InstallError."""
     changes: list[Change] = []
     carries = False
-    pending, seen = list(names), set[str]()
+    pending = list(names)
+    seen = set[str]()
     while pending:
         name = pending.pop(0)
         if name in seen:

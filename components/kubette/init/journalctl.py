@@ -50,7 +50,8 @@ def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]
         if word.startswith("--"):
             name, has_value, value = word.partition("=")
         elif word.startswith("-") and len(word) > 1:
-            name, value = word[:2], word[2:]
+            name = word[:2]
+            value = word[2:]
             has_value = "=" if value else ""
             if value and name in _OPTIONS and not _OPTIONS[name][0]:
                 rest.insert(0, "-" + value)
@@ -156,7 +157,8 @@ def _show(options: dict[str, list[str]], accept: Filter, directory: str, look: "
 
 def _select(options: dict[str, list[str]], accept: Filter, directory: str) -> tuple[list[Record], Record | None]:
     """The records in the order in which they are shown, and the newest that was read: following goes on behind it."""
-    cursor, is_reversed = _cursor(options), "reverse" in options
+    cursor = _cursor(options)
+    is_reversed = "reverse" in options
     count = _count(options, "follow" in options and not cursor)
     read = list(journal.read(accept, directory)) if count is None or cursor else journal.tail(accept, count or 1, directory)
     records = read
@@ -322,7 +324,10 @@ def _page(lines: Iterable[str], to_end: bool) -> int:
     return pager.wait()
 
 
-_IN_MODIFY, _IN_CREATE, _IN_MOVED_FROM, _IN_MOVED_TO = 0x2, 0x100, 0x40, 0x80
+_IN_MODIFY = 0x2
+_IN_CREATE = 0x100
+_IN_MOVED_FROM = 0x40
+_IN_MOVED_TO = 0x80
 
 
 class Follower:

@@ -76,7 +76,8 @@ class Manager:
         self.clock = clock
         self.journal = journal
         self.loader = loader
-        self.cgroup_root, self.controlled = cgroup_root, control_groups.Tree.of_machine()
+        self.cgroup_root = cgroup_root
+        self.controlled = control_groups.Tree.of_machine()
         self.known_programs = known_programs
         self.base_environment: dict[str, str] = {}
         self.units: dict[str, Unit] = {}
@@ -480,7 +481,8 @@ class Manager:
             process = processes.read(current)
             if process is None:
                 break
-            current, seen = process.parent, seen + 1
+            current = process.parent
+            seen = seen + 1
         invocation = processes.environment_value(pid, "INVOCATION_ID")
         runners = (unit.runner for unit in self.units.values() if unit.runner is not None)
         return next((runner for runner in runners if invocation and runner.invocation_id == invocation), None)

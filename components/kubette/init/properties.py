@@ -13,7 +13,8 @@ PROCESSES_MAX = 500
 
 def of_unit(manager: Manager, unit: Unit) -> dict[str, Any]:
     """What every unit has; services add what they run. Cheap enough for every event."""
-    loaded, times = unit.loaded, unit.times
+    loaded = unit.loaded
+    times = unit.times
     properties: dict[str, Any] = {
         "Id": unit.name,
         "Description": loaded.unit.description,
@@ -33,7 +34,8 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, Any]:
         "InactiveExitTimestamp": times.inactive_exit,
     }
     if unit.runner is not None:
-        runner, info = unit.runner, unit.runner.exec_info
+        runner = unit.runner
+        info = unit.runner.exec_info
         properties |= {
             "Type": runner.spec.type,
             "Restart": runner.spec.restart,

@@ -10,8 +10,13 @@ from pathlib import Path
 
 from kubette.init.sandbox_settings import Sandbox
 
-_CLONE_NEWNS, _PR_SET_NO_NEW_PRIVS = 0x20000, 38
-_RDONLY, _REMOUNT, _BIND, _REC, _SLAVE = 1, 32, 4096, 16384, 1 << 19
+_CLONE_NEWNS = 0x20000
+_PR_SET_NO_NEW_PRIVS = 38
+_RDONLY = 1
+_REMOUNT = 32
+_BIND = 4096
+_REC = 16384
+_SLAVE = 1 << 19
 _KEPT = 2 | 4 | 8  # nosuid, nodev, noexec: who has them may not let them go
 _API = ("/proc", "/sys", "/dev")
 TEMPORARY = ("/tmp", "/var/tmp")

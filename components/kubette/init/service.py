@@ -27,7 +27,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     if len(words) < 2:
         print(_USAGE, file=sys.stderr)
         return 1
-    name, verb = words[0], words[1]
+    name = words[0]
+    verb = words[1]
     if verb == "--full-restart":
         systemctl.main(["stop", name])
         return systemctl.main(["start", name])

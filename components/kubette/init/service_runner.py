@@ -446,7 +446,9 @@ class ServiceRunner:
             reader.drain()
         if pid == self.main_pid:
             info = self.exec_info
-            info.exited, info.code, info.status = self._host.clock.wall(), code, status
+            info.exited = self._host.clock.wall()
+            info.code = code
+            info.status = status
             self.main_pid = 0
             self._cancel_watchdog()
             self.handle(unit_events.Exited(MAIN, code, status))

@@ -412,7 +412,8 @@ def _commands(reader: Reader, key: str, specifiers: Mapping[str, str]) -> tuple[
 
 
 def _directories(reader: Reader, specifiers: Mapping[str, str]) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
-    names, modes = {}, {}
+    names = {}
+    modes = {}
     for kind in ("RuntimeDirectory", "StateDirectory", "LogsDirectory", "CacheDirectory", "ConfigurationDirectory"):
         chosen = []
         for word in reader.words(kind):

@@ -100,7 +100,8 @@ class Reader:
         return self.value(key, parse, default, "Failed to parse signal name, ignoring: {}")
 
     def exit_statuses(self, key: str) -> ExitStatusSet:
-        codes, signals = set(), set()
+        codes = set()
+        signals = set()
         for entry in self.entries(key):
             for word in entry.value.split():
                 number = signal_number(word) if not word.isdigit() else None

@@ -61,7 +61,8 @@ class _StepFailed(Exception):
 
     def __init__(self, step: str, status: int, text: str) -> None:
         super().__init__(text)
-        self.step, self.status = step, status
+        self.step = step
+        self.status = status
 
 
 def spawn(request: Request) -> tuple[int, int]:

@@ -88,7 +88,8 @@ def status(
 
 
 def _loaded(unit: Mapping[str, Any]) -> str:
-    state, path = unit["LoadState"], unit["FragmentPath"]
+    state = unit["LoadState"]
+    path = unit["FragmentPath"]
     if state == "not-found":
         return f"not-found (Reason: Unit {unit['Id']} not found.)"
     if state == "masked":
@@ -118,7 +119,8 @@ def _drop_ins(paths: Sequence[str]) -> list[str]:
 
 
 def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, color: str, colored: bool) -> str:
-    state, sub = unit["ActiveState"], unit["SubState"]
+    state = unit["ActiveState"]
+    sub = unit["SubState"]
     result = unit.get("Result", "success")
     inside = f" (Result: {result})" if state == "failed" or (state == "activating" and result != "success") else f" ({sub})"
     if state == "activating" and result != "success":
@@ -137,7 +139,8 @@ def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, c
 
 def _service_lines(unit: Mapping[str, Any], full: bool) -> list[str]:
     lines: list[str] = []
-    main, processes = unit["MainPID"], unit.get("Processes") or []
+    main = unit["MainPID"]
+    processes = unit.get("Processes") or []
     commands = {entry["pid"]: entry["command"] for entry in processes}
     if main:
         lines.append(f"   Main PID: {main} ({_program(commands.get(main, ''))})")
@@ -184,7 +187,8 @@ def list_timers(timers: Sequence[Mapping[str, Any]], now: float, show_all: bool,
     """`systemctl list-timers`: what is due first stands first."""
     rows = []
     for each in sorted(timers, key=lambda one: (one["next"] or float("inf"), one["name"])):
-        due, last = each["next"], each["last"]
+        due = each["next"]
+        last = each["last"]
         left = format_ago(due - now).replace(" ago", " left") if due else "n/a"
         rows.append(
             (format_time(due or 0.0, zone), left, format_time(last, zone), format_ago(now - last) if last else "n/a", each["name"], each["unit"])

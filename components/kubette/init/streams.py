@@ -31,7 +31,10 @@ class JournalSink:
 
     def __init__(self, journal: Journal, unit: str, identifier: str, priority: int) -> None:
         self.pid = 0
-        self._journal, self._unit, self._identifier, self._priority = journal, unit, identifier, priority
+        self._journal = journal
+        self._unit = unit
+        self._identifier = identifier
+        self._priority = priority
         self._pending: dict[str, bytes] = {}
 
     def feed(self, stream: str, data: bytes) -> None:
@@ -99,7 +102,9 @@ class Reader:
     def __init__(self, fd: int, stream: str, sink: Sink, tap: Callable[[str, bytes], None], ended: Callable[["Reader"], None]) -> None:
         self.stream = stream
         self.fd = fd
-        self.sink, self._tap, self._ended = sink, tap, ended
+        self.sink = sink
+        self._tap = tap
+        self._ended = ended
         os.set_blocking(fd, False)
         asyncio.get_running_loop().add_reader(fd, self._readable)
 

@@ -204,7 +204,8 @@ def _status(bus: Bus, names: list[str], options: Options) -> int:
     code = 0
     from kubette.init import journal_text
 
-    lines, mode = int(options.last("lines", str(_LOG_LINES))), options.last("output", "short")
+    lines = int(options.last("lines", str(_LOG_LINES)))
+    mode = options.last("output", "short")
     if mode not in journal_text.OUTPUT_MODES:
         raise UsageError(f"Unknown output '{mode}'.")
     shown = 0
@@ -279,7 +280,8 @@ def _show(bus: Bus, names: list[str], options: Options) -> int:
 
 def _list_units(bus: Bus, names: list[str], options: Options) -> int:
     units = bus.call("ListUnits", patterns=[mangle(name) if "." in name else name for name in names] or None)
-    kinds, states = options.list("type"), options.list("state")
+    kinds = options.list("type")
+    states = options.list("state")
     if options.has("failed"):
         states.append("failed")
     if kinds:
@@ -293,17 +295,21 @@ def _list_units(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _list_unit_files(bus: Bus, names: list[str], options: Options) -> int:
-    files, kinds, states = bus.call("ListUnitFiles"), options.list("type"), options.list("state")
+    files = bus.call("ListUnitFiles")
+    kinds = options.list("type")
+    states = options.list("state")
     import fnmatch
 
     patterns = [mangle(name) for name in names] or ["*"]
-    rows = [
-        (file["name"], file["state"], "enabled" if file["state"] in ("enabled", "disabled") else "-")
-        for file in files
-        if (not kinds or file["name"].rpartition(".")[2] in kinds)
-        and (not states or file["state"] in states)
-        and any(fnmatch.fnmatchcase(file["name"], pattern) for pattern in patterns)
-    ]
+    rows = []
+    for file in files:
+        if kinds and file["name"].rpartition(".")[2] not in kinds:
+            continue
+        if states and file["state"] not in states:
+            continue
+        if any(fnmatch.fnmatchcase(file["name"], pattern) for pattern in patterns):
+            preset = "enabled" if file["state"] in ("enabled", "disabled") else "-"
+            rows.append((file["name"], file["state"], preset))
     lines = status_text.table(rows, ("UNIT FILE", "STATE", "PRESET"))
     print("\n".join(lines[1:] if options.has("no_legend") else [*lines, "", f"{len(rows)} unit files listed."]))
     return 0
@@ -431,7 +437,8 @@ def _list_dependencies(bus: Bus, names: list[str], options: Options) -> int:
             if child not in seen:
                 walk(child, indent + ("  " if last else "│ "), (*seen, child))
 
-    reverse, parents = options.has("reverse"), dict[str, set[str]]()
+    reverse = options.has("reverse")
+    parents = dict[str, set[str]]()
     for each in bus.call("ListUnits") if reverse else ():
         unit = bus.call("GetUnit", name=each["Id"])
         for needed in (*unit["Requires"], *unit["Wants"], *unit["BindsTo"]):

@@ -66,7 +66,9 @@ class Options:
                 continue
             name, equals, value = word.partition("=") if word.startswith("--") else (word[:2], word[2:3], word[2:])
             if name not in _OPTIONS:
-                raise UsageError(f"systemctl: {'unrecognized option ' + repr(name) if word.startswith('--') else f'invalid option -- {name[1:]!r}'}")
+                if word.startswith("--"):
+                    raise UsageError(f"systemctl: unrecognized option {name!r}")
+                raise UsageError(f"systemctl: invalid option -- {name[1:]!r}")
             takes_value, attribute = _OPTIONS[name]
             if takes_value and not equals:
                 if not rest:

@@ -33,7 +33,10 @@ class Timer:
         self.next: float | None = None
         self._stamp = Path(STAMPS, f"stamp-{name}")
         self.last = self._read_stamp() if spec.is_persistent else 0.0
-        self._clock, self._booted, self._trigger, self._times_of_unit = clock, booted, trigger, times_of_unit
+        self._clock = clock
+        self._booted = booted
+        self._trigger = trigger
+        self._times_of_unit = times_of_unit
         self._started = 0.0
         self._handle: cluster_time.Alarm | None = None
 
@@ -81,7 +84,8 @@ class Timer:
         if self.next is None or now < self.next:
             self._sleep()
             return
-        self.last, self.next = now, None
+        self.last = now
+        self.next = None
         if self.spec.is_persistent:
             self._write_stamp(now)
         self._trigger(self.spec.unit)

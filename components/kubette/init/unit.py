@@ -54,7 +54,8 @@ class Unit:
 
     def note_change(self, now: float) -> bool:
         """Keep the timestamps of ActiveState; answers whether it changed."""
-        before, after = self.shown_active_state, self.active_state
+        before = self.shown_active_state
+        after = self.active_state
         if before == after:
             return False
         self.shown_active_state = after

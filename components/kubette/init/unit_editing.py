@@ -99,7 +99,8 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
     folder.mkdir(parents=True, exist_ok=True)
     for key, value in values.items():
         # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it stands behind it.
-        lasting, overriding = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf"), Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
+        lasting = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf")
+        overriding = Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
         overriding.unlink(missing_ok=True)
         target = overriding if runtime and lasting.exists() else folder / lasting.name
         target.write_text(f'# Written by "systemctl set-property". Do not edit.\n[Service]\n{key}={value}\n')

@@ -71,7 +71,9 @@ class WatchdogExpired:
 
 
 # ---- actions: what the machine wants done
-MAIN, CONTROL, ALL = "main", "control", "all"
+MAIN = "main"
+CONTROL = "control"
+ALL = "all"
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,4 +125,7 @@ class RestartJob:
 Event = StartRequested | StopRequested | ReloadRequested | Exited | SpawnFailed | Ready | MainFound | Stopping | Timeout | Gone | WatchdogExpired
 Action = Spawn | FindMain | Kill | SetTimer | Log | Release | RestartJob
 
-ERR, WARNING, NOTICE, INFO = 3, 4, 5, 6
+ERR = 3
+WARNING = 4
+NOTICE = 5
+INFO = 6

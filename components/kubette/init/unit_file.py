@@ -65,7 +65,8 @@ class UnitFile:
 
 def _logical_lines(text: str) -> Iterable[tuple[int, str]]:
     """Lines with continuations joined by a space; a comment inside a continuation is skipped."""
-    pending, start = "", 0
+    pending = ""
+    start = 0
     for number, raw in enumerate(text.split("\n"), 1):
         stripped = raw.strip(WHITESPACE)
         if stripped[:1] in ("#", ";"):
@@ -121,14 +122,18 @@ def _unescape(text: str, at: int) -> tuple[str, int]:
 def split_words(text: str) -> list[str]:
     """Split at white space; '…' and "…" quote, backslash sequences are C's. Raises UnitFileError for an open quote."""
     words: list[str] = []
-    word, started, quote, at = "", False, "", 0
+    word = ""
+    started = False
+    quote = ""
+    at = 0
     while at < len(text):
         letter = text[at]
         if letter == "\\":
             if at + 1 == len(text):
                 raise UnitFileError("Trailing backslash")
             piece, at = _unescape(text, at + 1)
-            word, started = word + piece, True
+            word = word + piece
+            started = True
             continue
         at += 1
         if quote:
@@ -137,13 +142,16 @@ def split_words(text: str) -> list[str]:
             else:
                 word += letter
         elif letter in "'\"":
-            quote, started = letter, True
+            quote = letter
+            started = True
         elif letter in WHITESPACE:
             if started:
                 words.append(word)
-            word, started = "", False
+            word = ""
+            started = False
         else:
-            word, started = word + letter, True
+            word = word + letter
+            started = True
     if quote:
         raise UnitFileError("Unbalanced quoting")
     if started:
@@ -174,12 +182,14 @@ def parse_exec(line: str) -> list[ExecCommand]:
     for words in filter(None, groups):
         first = words[0]
         prefix = first[: len(first) - len(first.lstrip("@-+!:"))]
-        program, rest = first[len(prefix) :], words[1:]
+        program = first[len(prefix) :]
+        rest = words[1:]
         argv0 = program
         if "@" in prefix:
             if not rest:
                 raise UnitFileError("No argv[0] behind '@'")
-            argv0, rest = rest[0], rest[1:]
+            argv0 = rest[0]
+            rest = rest[1:]
         if not program:
             raise UnitFileError("Empty path in command line")
         commands.append(
@@ -317,7 +327,9 @@ def parse_environment_file(text: str) -> dict[str, str]:
 
 def _unquote_shell(value: str) -> str:
     """Remove the quotes of an environment file's value; inside single quotes nothing is special."""
-    result, quote, at = "", "", 0
+    result = ""
+    quote = ""
+    at = 0
     while at < len(value):
         letter = value[at]
         at += 1

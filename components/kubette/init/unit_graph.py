@@ -13,7 +13,10 @@ from dataclasses import dataclass, field
 
 from kubette.init.service_spec import UnitSpec
 
-START, STOP, RESTART, RELOAD = "start", "stop", "restart", "reload"
+START = "start"
+STOP = "stop"
+RESTART = "restart"
+RELOAD = "reload"
 ISOLATE = "isolate"  # a request only: its jobs are starts and stops
 
 REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
@@ -204,7 +207,8 @@ def _order(graph: Graph, transaction: Transaction) -> None:
 
 def _required(transaction: Transaction) -> set[str]:
     """The anchor and all that it needs, directly or not."""
-    found, pending = {transaction.anchor}, [transaction.anchor]
+    found = {transaction.anchor}
+    pending = [transaction.anchor]
     while pending:
         for other in transaction.needs.get(pending.pop(), ()):
             if other not in found:

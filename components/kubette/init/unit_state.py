@@ -116,12 +116,14 @@ class StartLimit:
         if self.burst <= 0 or self.interval_s <= 0:
             return True
         if now - self.begin >= self.interval_s:
-            self.begin, self.count = now, 0
+            self.begin = now
+            self.count = 0
         self.count += 1
         return self.count <= self.burst
 
     def reset(self) -> None:
-        self.begin, self.count = -INFINITY, 0
+        self.begin = -INFINITY
+        self.count = 0
 
 
 @dataclass(slots=True)
@@ -156,8 +158,10 @@ class ServiceMachine:
 
     def adopt(self, unit: UnitSpec, spec: ServiceSpec) -> None:
         """The unit file changed (daemon-reload): the new settings count from now on; the state and the start counter stay."""
-        self.unit, self.spec = unit, spec
-        self.limit.burst, self.limit.interval_s = unit.start_limit_burst, unit.start_limit_interval_s
+        self.unit = unit
+        self.spec = spec
+        self.limit.burst = unit.start_limit_burst
+        self.limit.interval_s = unit.start_limit_interval_s
 
     def reset_failed(self) -> None:
         """systemctl reset-failed: forget the failure, the restart counter and the start limit."""
@@ -225,7 +229,8 @@ class ServiceMachine:
         """Spawn command `index` of `key`, or None when there is no such command."""
         if index >= len(self.spec.commands.get(key, ())):
             return None
-        self._key, self._index = key, index
+        self._key = key
+        self._index = index
         if which == MAIN:
             self.main_alive = True
         return [Spawn(which, key, index)]

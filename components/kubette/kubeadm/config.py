@@ -109,7 +109,8 @@ class Cluster:
 
     def required_images(self) -> list[str]:
         """What `kubeadm config images list` prints, in its order."""
-        version, repository = self.kubernetes_version, self.image_repository
+        version = self.kubernetes_version
+        repository = self.image_repository
         own = [*images.CONTROL_PLANE, *([] if self.disabled("proxy") else ["kube-proxy"])]
         return [
             *(images.component(name, version, repository) for name in own),
@@ -139,7 +140,8 @@ class Cluster:
         return found
 
     def _against_version(self) -> str:
-        found, known = re.fullmatch(r"v1\.(\d+)\.\d+(-[\w.]+)?", self.kubernetes_version), images.supported_minors()
+        found = re.fullmatch(r"v1\.(\d+)\.\d+(-[\w.]+)?", self.kubernetes_version)
+        known = images.supported_minors()
         if found is None:
             wrong = self.kubernetes_version.removeprefix("v")
             return f'version "{wrong}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)'
@@ -173,7 +175,8 @@ class Cluster:
             for name in ("serverCertSANs", "peerCertSANs"):
                 yield from validation.alternative_names(f"etcd.local.{name}", tuple(self.components.get("etcd", {}).get(name) or ()))
         if self.encryption_algorithm not in ENCRYPTION_ALGORITHMS:
-            wrong, known = self.encryption_algorithm, " ".join(sorted(ENCRYPTION_ALGORITHMS))
+            wrong = self.encryption_algorithm
+            known = " ".join(sorted(ENCRYPTION_ALGORITHMS))
             yield validation.invalid("encryptionAlgorithm", wrong, f'Invalid encryption algorithm "{wrong}". Must be one of [{known}]')
         yield from validation.positive("caCertificateValidityPeriod", self.ca_validity)
         yield from validation.positive("certificateValidityPeriod", self.certificate_validity)
@@ -224,7 +227,8 @@ class Cluster:
         """From what `to_dict` stored, or the document of a checked `--config` file."""
         if document.get("apiVersion") == "kubeadm.k8s.io/v1beta3":
             document = schemas.to_latest(document, "v1beta3")
-        networking, api_server = document.get("networking") or {}, dict(document.get("apiServer") or {})
+        networking = document.get("networking") or {}
+        api_server = dict(document.get("apiServer") or {})
         sans = tuple(api_server.pop("certSANs", None) or ())
         parts = {name: document.get(name) for name in ("controllerManager", "scheduler", "dns", "proxy")}
         parts |= {"apiServer": api_server, "etcd": (document.get("etcd") or {}).get("local")}

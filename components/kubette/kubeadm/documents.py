@@ -179,7 +179,8 @@ def upgrade_defaults() -> list[dict[str, Any]]:
 
 def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:
     """As the kubeadm that writes this version prints them: keys in order, one after the other."""
-    waits, texts = dict(timeouts.DEFAULTS), []
+    waits = dict(timeouts.DEFAULTS)
+    texts = []
     for document in documents:
         waits |= document.get("timeouts") or {}  # InitConfiguration's are for the ClusterConfiguration that follows it
         texts.append(go_yaml.dump(schemas.to_version(document, version, waits)))

@@ -24,7 +24,8 @@ class DryRunClient(Client):
 
     def __init__(self, config: ClientConfig, say: Say, offline: bool = False) -> None:
         super().__init__(config, user_agent="kubeadm", field_manager="kubeadm")
-        self._say, self._offline = say, offline
+        self._say = say
+        self._offline = offline
 
     async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:
         if self._offline:

@@ -23,7 +23,9 @@ class Gate:
         return reached[-1] if reached else None
 
 
-ECDSA, LOCAL_KUBELET, ROOTLESS = "PublicKeysECDSA", "ControlPlaneKubeletLocalMode", "RootlessControlPlane"
+ECDSA = "PublicKeysECDSA"
+LOCAL_KUBELET = "ControlPlaneKubeletLocalMode"
+ROOTLESS = "RootlessControlPlane"
 _BOTH_WAYS = {ECDSA, LOCAL_KUBELET, ROOTLESS}
 GATES = {
     LOCAL_KUBELET: Gate(((31, "ALPHA", False), (33, "BETA", True), (35, "", True)), until=35),

@@ -6,8 +6,10 @@ from kubette.kubeadm import config, images
 from kubette.kubeadm.config import Cluster, Local
 
 # The two flags of every kubelet that went away: since v1.34 a file has the runtime's socket, v1.35's kubelet leaves the pause image to the runtime.
-ENDPOINT, PAUSE_IMAGE = "container-runtime-endpoint", "pod-infra-container-image"
-ENDPOINT_UNTIL_MINOR, PAUSE_IMAGE_UNTIL_MINOR = 34, 35
+ENDPOINT = "container-runtime-endpoint"
+PAUSE_IMAGE = "pod-infra-container-image"
+ENDPOINT_UNTIL_MINOR = 34
+PAUSE_IMAGE_UNTIL_MINOR = 35
 
 
 def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:

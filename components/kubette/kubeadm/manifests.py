@@ -11,7 +11,8 @@ from kubette.kubeadm.config import Cluster, Local, command_flags
 
 def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str) -> dict[str, str]:
     """`initial_cluster` is member name -> peer URL, this machine included; `state` is `new` or `existing`."""
-    pki, address = f"{cluster.certificates_dir}/etcd", local.advertise_address
+    pki = f"{cluster.certificates_dir}/etcd"
+    address = local.advertise_address
     flags = {
         "advertise-client-urls": f"https://{address}:2379",
         "cert-file": f"{pki}/server.crt",
@@ -86,7 +87,8 @@ def apiserver_flags(cluster: Cluster, local: Local) -> dict[str, str]:
 
 def controller_manager_flags(cluster: Cluster, external_ca: bool = False) -> dict[str, str]:
     """With an external CA its key is not here, and the controllers sign nothing."""
-    pki, kubeconfig = cluster.certificates_dir, f"{config.KUBERNETES_DIR}/controller-manager.conf"
+    pki = cluster.certificates_dir
+    kubeconfig = f"{config.KUBERNETES_DIR}/controller-manager.conf"
     flags = {
         "authentication-kubeconfig": kubeconfig,
         "authorization-kubeconfig": kubeconfig,

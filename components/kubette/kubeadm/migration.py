@@ -22,7 +22,8 @@ class Machine:
 
 def complete(loaded: Documents, own: Release, machine: Machine) -> list[dict[str, Any]]:
     """Raises ConfigError for what cannot be carried out, and for documents that are not for kubeadm."""
-    by_kind, found = loaded.by_kind, []
+    by_kind = loaded.by_kind
+    found = []
     if loaded.unknown:
         raise ConfigError(f"unknown configuration APIs: []schema.GroupVersionKind{{{', '.join(loaded.unknown)}}}")
     if "InitConfiguration" in by_kind or "ClusterConfiguration" in by_kind:

@@ -11,7 +11,9 @@ from kubette.kubeadm import config, system_users
 from kubette.kubeadm.config import Cluster
 from kubette.stdx import files
 
-_PASSWD, _GROUP, _LOGIN_DEFS = Path("/etc/passwd"), Path("/etc/group"), Path("/etc/login.defs")
+_PASSWD = Path("/etc/passwd")
+_GROUP = Path("/etc/group")
+_LOGIN_DEFS = Path("/etc/login.defs")
 # component -> its user, and the secrets that are its alone: of the certificates directory, and of /etc/kubernetes.
 _OWN: dict[str, tuple[str, tuple[str, ...], tuple[str, ...]]] = {
     "etcd": (system_users.ETCD, ("etcd/server.key", "etcd/peer.key"), ()),
@@ -53,7 +55,8 @@ def _give(path: Path, owner: tuple[int, int], mode: int) -> None:
 
 def restrict(component: str, pod: dict[str, Any]) -> None:
     """Its static Pod runs as that user and may do nothing else."""
-    users, groups = system_users.ids(_PASSWD.read_text()), system_users.ids(_GROUP.read_text())
+    users = system_users.ids(_PASSWD.read_text())
+    groups = system_users.ids(_GROUP.read_text())
     name = _OWN[component][0]
     if name not in users:
         return  # a look at what would be: nobody has been made yet

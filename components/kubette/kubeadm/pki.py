@@ -70,7 +70,8 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
     api_sans += cluster.api_server_cert_sans
     etcd_sans = (local.node_name, "localhost", local.advertise_address, "127.0.0.1", "::1")
     etcd = cluster.components.get("etcd", {})
-    server_sans, peer_sans = ((*etcd_sans, *(etcd.get(name) or ())) for name in ("serverCertSANs", "peerCertSANs"))
+    server_sans = (*etcd_sans, *(etcd.get("serverCertSANs") or ()))
+    peer_sans = (*etcd_sans, *(etcd.get("peerCertSANs") or ()))
     found = [
         Leaf("apiserver", "ca", "kube-apiserver", server=True, sans=tuple(dict.fromkeys(api_sans))),
         Leaf("apiserver-kubelet-client", "ca", "kube-apiserver-kubelet-client", ("kubeadm:cluster-admins",), client=True),

@@ -44,7 +44,8 @@ def config_readers() -> list[dict[str, Any]]:
 
 def bootstrap() -> list[dict[str, Any]]:
     """What a bootstrap token may do: look at nodes, post a CSR, have it approved; and certificate rotation for nodes."""
-    bootstrappers, nodes = [_subject("Group", BOOTSTRAP_GROUP)], [_subject("Group", NODES_GROUP)]
+    bootstrappers = [_subject("Group", BOOTSTRAP_GROUP)]
+    nodes = [_subject("Group", NODES_GROUP)]
     anonymous = [_subject("User", "system:anonymous")]
     approver = "system:certificates.k8s.io:certificatesigningrequests:"
     return [

@@ -16,7 +16,12 @@ LAST_READ_BY: Final = {"v1alpha1": "v1.11", "v1alpha2": "v1.12", "v1alpha3": "v1
 UNMOUNT_FLAGS: Final = {"MNT_FORCE": 1, "MNT_DETACH": 2, "MNT_EXPIRE": 4, "UMOUNT_NOFOLLOW": 8}
 
 # A field is one of these words, an object (dict), or a list of objects ([dict]).
-_S, _I, _B, _L, _D, _M = "string", "int32", "bool", "[]string", "Duration", "map[string]string"
+_S = "string"
+_I = "int32"
+_B = "bool"
+_L = "[]string"
+_D = "Duration"
+_M = "map[string]string"
 
 _EXTRA_ARGS: dict[str, Any] = {"v1beta3": _M, "v1beta4": [{"name": _S, "value": _S}]}
 _VOLUME = {"name": _S, "hostPath": _S, "mountPath": _S, "readOnly": _B, "pathType": _S}

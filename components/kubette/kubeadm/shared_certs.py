@@ -58,7 +58,8 @@ def missing(cluster: Cluster, directory: Path) -> str:
 
 def encrypt(shared: Mapping[str, Path], key: str) -> dict[str, str]:
     """Secret data: key -> base64 of the encrypted file."""
-    cipher, data = _cipher(key), {}
+    cipher = _cipher(key)
+    data = {}
     for name, path in shared.items():
         nonce = secrets.token_bytes(_NONCE_BYTES)
         sealed = nonce + cipher.encrypt(nonce, path.read_bytes(), None)

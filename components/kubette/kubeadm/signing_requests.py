@@ -22,7 +22,8 @@ def generate(context: Context, kubeconfig_dir: Path) -> None:
         files.write_atomic(path.with_name(f"{path.name}.key"), pki.key_pem(key), mode=0o600)
         files.write_atomic(path.with_name(f"{path.name}.csr"), pki.request(leaf, key), mode=0o600)
     for name in names:
-        leaf, key = kubeconfig.leaf(name, context.local.node_name), next(keys)
+        leaf = kubeconfig.leaf(name, context.local.node_name)
+        key = next(keys)
         ca = context.pki / "ca.crt"
         credentials: dict[str, Any] = {"client-key-data": base64.b64encode(pki.key_pem(key)).decode()}
         document = kubeconfigs.document(

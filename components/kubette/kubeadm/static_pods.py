@@ -67,7 +67,8 @@ def wanted(context: Context, component: str) -> dict[str, Any]:
 
 def _wanted_etcd(context: Context) -> dict[str, Any]:
     """etcd keeps the members and the data directory that its manifest names now: a restored backup is usually another directory than the first one."""
-    flags, current = flags_of("etcd"), read("etcd")
+    flags = flags_of("etcd")
+    current = read("etcd")
     members = dict(pair.split("=", 1) for pair in flags["initial-cluster"].split(","))
     body = manifests.etcd(context.cluster, context.local, members, flags.get("initial-cluster-state", "new"))
     container = body["spec"]["containers"][0]
@@ -79,7 +80,8 @@ def _wanted_etcd(context: Context) -> dict[str, Any]:
 
 def etcd_data_path() -> Path:
     """Where etcd's data is on this machine: the hostPath behind its --data-dir. Raises PhaseError."""
-    current, data_dir = read("etcd"), flags_of("etcd")["data-dir"]
+    current = read("etcd")
+    data_dir = flags_of("etcd")["data-dir"]
     paths = {volume["name"]: volume.get("hostPath", {}).get("path", "") for volume in current["spec"].get("volumes", [])}
     for mount in current["spec"]["containers"][0].get("volumeMounts", []):
         if Path(data_dir).is_relative_to(mount["mountPath"]) and paths.get(mount["name"]):
@@ -156,7 +158,9 @@ async def upgrade(run: Run) -> None:
 
 
 async def _upgrade_one(run: Run, component: str) -> None:
-    say, current, fresh = run.context.say, manifest_path(component), run.fresh / f"{component}.yaml"
+    say = run.context.say
+    current = manifest_path(component)
+    fresh = run.fresh / f"{component}.yaml"
     if not _needs_upgrade(component, go_yaml.load(fresh.read_bytes())):
         say(f"[upgrade/staticpods] Current and new manifests of {component} are equal, skipping upgrade")
         # An upgrade that was killed right after the replacement has not seen whether the component came up.
@@ -207,7 +211,8 @@ async def _pod_hash(run: Run, component: str) -> str:
 async def _wait(run: Run, component: str, before: str) -> None:
     """Until the mirror Pod carries another hash than `before` and is Ready. Raises TimeoutError that says what it waited for."""
     loop = asyncio.get_running_loop()
-    deadline, reason = loop.time() + run.timeout_s, "timed out waiting for the condition"
+    deadline = loop.time() + run.timeout_s
+    reason = "timed out waiting for the condition"
     while loop.time() < deadline:
         try:
             pod = await run.client.get(resources.PODS, "kube-system", _pod_name(run, component))

@@ -2,7 +2,10 @@
 
 from collections.abc import Iterator
 
-ETCD, APISERVER, CONTROLLER_MANAGER, SCHEDULER = "kubeadm-etcd", "kubeadm-kas", "kubeadm-kcm", "kubeadm-ks"
+ETCD = "kubeadm-etcd"
+APISERVER = "kubeadm-kas"
+CONTROLLER_MANAGER = "kubeadm-kcm"
+SCHEDULER = "kubeadm-ks"
 KEY_READERS = "kubeadm-sa-key-readers"
 _USERS = (ETCD, APISERVER, CONTROLLER_MANAGER, SCHEDULER)
 _MEMBERS = {name: (name,) for name in _USERS} | {KEY_READERS: (APISERVER, CONTROLLER_MANAGER)}
@@ -18,7 +21,8 @@ def added(passwd: str, group: str, login_defs: str = "") -> tuple[str, str]:
     """Both files with what is missing of ours; what is there keeps its numbers."""
     limits = {"SYS_UID_MIN": 100, "SYS_UID_MAX": 999, "SYS_GID_MIN": 100, "SYS_GID_MAX": 999}
     limits |= {words[0]: int(words[1]) for line in login_defs.splitlines() if len(words := line.split()) == 2 and words[0] in limits}
-    users, groups = ids(passwd), ids(group)
+    users = ids(passwd)
+    groups = ids(group)
     free_gids = _free(groups, limits["SYS_GID_MIN"], limits["SYS_GID_MAX"])
     free_uids = _free(users, limits["SYS_UID_MIN"], limits["SYS_UID_MAX"])
     new_groups = {name: next(free_gids) for name in _MEMBERS if name not in groups}

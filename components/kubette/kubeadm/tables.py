@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-_LEAST, _PADDING = 10, 3
+_LEAST = 10
+_PADDING = 3
 
 
 def render(rows: Sequence[Sequence[str]]) -> str:

@@ -53,7 +53,8 @@ def _has_older_kubelets(state: State, upgrade: Upgrade) -> bool:
 
 
 def _section(state: State, upgrade: Upgrade) -> str:
-    target, lines = str(upgrade.target), []
+    target = str(upgrade.target)
+    lines = []
     if _has_older_kubelets(state, upgrade):
         lines += [
             "Components that must be upgraded manually after you have upgraded the control plane with 'kubeadm upgrade apply':",

@@ -13,7 +13,8 @@ from urllib.parse import urlsplit
 from kubette.apimachinery import names
 from kubette.component_base import flags
 
-_MIN_SERVICES, _MIN_PODS = 10, 14
+_MIN_SERVICES = 10
+_MIN_PODS = 14
 _SERVICE_BITS_MAX = 20
 _NODE_MASK_DIFFERENCE_MAX = 16
 _TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
@@ -56,7 +57,8 @@ def endpoint(text: str) -> str:
 
 def alternative_names(field: str, wanted: tuple[str, ...]) -> Iterator[str]:
     for name in wanted:
-        as_name, as_wildcard = names.dns1123_subdomain(name), names.wildcard_subdomain(name)
+        as_name = names.dns1123_subdomain(name)
+        as_wildcard = names.wildcard_subdomain(name)
         if as_name and as_wildcard and not _is_address(name):
             causes = f"{'; '.join(as_name)}; {'; '.join(as_wildcard)}"
             yield invalid(field, name, f"altname is not a valid IP address, DNS label or a DNS label with subdomain wildcards: {causes}")
@@ -150,7 +152,9 @@ def positive(field: str, duration: str) -> Iterator[str]:
 
 def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
     """`etcd.external` of a ClusterConfiguration."""
-    ca, cert, key = (str(wanted.get(name) or "") for name in ("caFile", "certFile", "keyFile"))
+    ca = str(wanted.get("caFile") or "")
+    cert = str(wanted.get("certFile") or "")
+    key = str(wanted.get("keyFile") or "")
     if bool(cert) != bool(key):
         yield invalid("etcd.external", "", "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set")
     elif cert and not ca:

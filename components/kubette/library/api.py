@@ -56,7 +56,8 @@ class Api:
 
     def __init__(self, path: Path) -> None:
         config = kubeconfig.from_file(str(path))
-        self.server, self._context = config.server, Transport(config).tls_context()
+        self.server = config.server
+        self._context = Transport(config).tls_context()
 
     def get(self, path: str, params: Mapping[str, str] | None = None, timeout_s: float = TIMEOUT_S) -> Object:
         """Raises ApiError or TimeoutError."""

@@ -61,7 +61,9 @@ class Events:
     """
 
     def __init__(self, api: Api, path: str, selectors: Mapping[str, str]) -> None:
-        self._api, self._path, self._selectors = api, path, {key: value for key, value in selectors.items() if value}
+        self._api = api
+        self._path = path
+        self._selectors = {key: value for key, value in selectors.items() if value}
         self._stream: Answer | None = None
         self._waiting: collections.deque[Event] = collections.deque()
         self._revision = ""

@@ -33,7 +33,9 @@ class Program:
     """A program of the host, set up for a cluster. Get one from `Cluster.helm` or `Cluster.program`."""
 
     def __init__(self, name: str, command: Sequence[Word], variables: Mapping[str, str]) -> None:
-        self._name, self._command, self._variables = name, command, variables
+        self._name = name
+        self._command = command
+        self._variables = variables
 
     def run(self, *args: Word, stdin: str = "", timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
         """Run the program and return its exit code and output, even if it fails.
@@ -110,7 +112,8 @@ class Started:
     """
 
     def __init__(self, command: Sequence[Word], variables: Mapping[str, str], log: Path) -> None:
-        self.command, self.log = [str(word) for word in command], log
+        self.command = [str(word) for word in command]
+        self.log = log
         self._group = Group()
         try:
             with open(log, "ab") as out:

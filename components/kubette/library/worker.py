@@ -25,7 +25,9 @@ from kubette.cluster.progress import Progress
 from kubette.machines import namespaces
 
 T = TypeVar("T")
-_OUTPUT, _RESULT, _ERROR = "output", "result", "error"
+_OUTPUT = "output"
+_RESULT = "result"
+_ERROR = "error"
 
 
 def call(function: Callable[[Progress], T], home: Path, output: TextIO | None = None) -> T:

@@ -15,7 +15,8 @@ from collections.abc import Sequence
 from kubette.stdx.clock import FOLDER, SETTING, SYSTEM_CLOCK
 
 # GNU's options that take a value, and those of them that name another time than now.
-_SHORT, _LONG = "d:f:r:s:", ("date=", "file=", "reference=", "set=", "rfc-3339=")
+_SHORT = "d:f:r:s:"
+_LONG = ("date=", "file=", "reference=", "set=", "rfc-3339=")
 _OTHER_TIME = ("-f", "--file", "-r", "--reference", "-s", "--set", "--resolution")
 _RELATIVE = re.compile(r"[-+\d\s]*(now|today|tomorrow|yesterday|next|last|sec|min|hour|day|week|month|year)[^:]*")
 

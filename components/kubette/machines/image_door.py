@@ -35,7 +35,8 @@ def answer(connection: socket.socket, place: layout.Layout, cluster: spec.Cluste
         return
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
-    kept, pulling = store.Store(place.image_store), request["method"] == "pull"
+    kept = store.Store(place.image_store)
+    pulling = request["method"] == "pull"
     try:
         result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
     except (errors.ImageError, OSError) as error:
@@ -100,7 +101,8 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
 
 def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
     """With its last machine an image leaves the disk, unless it could not be fetched again."""
-    image_id, users = request["image_id"], image_users.everywhere(kept.root.parent)
+    image_id = request["image_id"]
+    users = image_users.everywhere(kept.root.parent)
     with kept.editing() as contents:
         contents.machines.get(request["machine"], {}).pop(image_id, None)
         wanted = any(image_id in user.in_use or image_id in contents.machines.get(user.id, {}) for user in users)

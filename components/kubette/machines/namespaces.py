@@ -20,15 +20,33 @@ from pathlib import Path
 from kubette.component_base import interpreter
 from kubette.machines import apparmor
 
-CLONE_NEWTIME, CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x80, 0x20000, 0x02000000, 0x04000000
-CLONE_NEWIPC, CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x10000000, 0x20000000, 0x40000000
+CLONE_NEWTIME = 0x80
+CLONE_NEWNS = 0x20000
+CLONE_NEWCGROUP = 0x02000000
+CLONE_NEWUTS = 0x04000000
+CLONE_NEWIPC = 0x08000000
+CLONE_NEWUSER = 0x10000000
+CLONE_NEWPID = 0x20000000
+CLONE_NEWNET = 0x40000000
 
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT = 1, 2, 4, 8, 32
-MS_BIND, MS_REC, MS_PRIVATE, MS_SLAVE, MS_SHARED = 4096, 16384, 1 << 18, 1 << 19, 1 << 20
+MS_RDONLY = 1
+MS_NOSUID = 2
+MS_NODEV = 4
+MS_NOEXEC = 8
+MS_REMOUNT = 32
+MS_BIND = 4096
+MS_REC = 16384
+MS_PRIVATE = 1 << 18
+MS_SLAVE = 1 << 19
+MS_SHARED = 1 << 20
 MNT_DETACH = 2
 
-_PR_SET_PDEATHSIG, _PR_CAPBSET_DROP, _PR_SET_CHILD_SUBREAPER = 1, 24, 36
-_AT_FDCWD, _AT_RECURSIVE, _MOUNT_ATTR_RDONLY = -100, 0x8000, 1
+_PR_SET_PDEATHSIG = 1
+_PR_CAPBSET_DROP = 24
+_PR_SET_CHILD_SUBREAPER = 36
+_AT_FDCWD = -100
+_AT_RECURSIVE = 0x8000
+_MOUNT_ATTR_RDONLY = 1
 _SYS_MOUNT_SETATTR = 442  # the same number on every architecture
 _SYS_PIVOT_ROOT = {"x86_64": 155, "aarch64": 41, "riscv64": 41, "ppc64le": 203, "s390x": 217, "armv7l": 218}
 
@@ -132,7 +150,8 @@ def enter_user_namespace() -> None:
 
     With `newuidmap` and a subordinate range of the user's, the ids 1… are mapped too, so that files and processes of other users work.
     """
-    uid, gid = os.geteuid(), os.getegid()
+    uid = os.geteuid()
+    gid = os.getegid()
     ranges = _subordinate_ranges(uid)
     helper = _start_id_mapper(os.getpid(), uid, gid, *ranges) if ranges else None
     unshare(CLONE_NEWUSER)
@@ -247,9 +266,11 @@ def explain_refusal(refusal: str, switches: dict[str, str], is_root: bool, progr
         cause = "root here lacks capabilities (this looks like a container)"
         remedy = "start the container with --privileged, or run kubette on the host as an ordinary user"
     elif switches.get("user/max_user_namespaces") == "0":
-        cause, remedy = "user.max_user_namespaces is 0", "sudo sysctl -w user.max_user_namespaces=65536"
+        cause = "user.max_user_namespaces is 0"
+        remedy = "sudo sysctl -w user.max_user_namespaces=65536"
     elif switches.get("kernel/unprivileged_userns_clone") == "0":
-        cause, remedy = "kernel.unprivileged_userns_clone is 0", "sudo sysctl -w kernel.unprivileged_userns_clone=1"
+        cause = "kernel.unprivileged_userns_clone is 0"
+        remedy = "sudo sysctl -w kernel.unprivileged_userns_clone=1"
     elif switches.get("kernel/apparmor_restrict_unprivileged_userns") == "1":
         cause = "AppArmor restricts user namespaces (kernel.apparmor_restrict_unprivileged_userns is 1)"
         for_all = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"

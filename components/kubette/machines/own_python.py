@@ -36,7 +36,8 @@ def folders() -> list[str]:
 
 def write(target: Path, named: Sequence[str]) -> Path:
     """The environment, in `target`; answers its Python."""
-    python, base = target / "bin/python", interpreter.python_hops()[-1]
+    python = target / "bin/python"
+    base = interpreter.python_hops()[-1]
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(target), "platbase": str(target)}))
     for folder in (python.parent, packages):
         folder.mkdir(parents=True, exist_ok=True)

@@ -29,7 +29,8 @@ def of_machine(init_pid: int) -> list[int]:
     parents = {pid: _parent(pid) for pid in pids}
     inside = {pid for pid in pids if own and _pid_namespace(pid) == own} | {init_pid}
     for pid in sorted(pids):
-        chain, current = [], pid
+        chain = []
+        current = pid
         while current not in inside and current in parents and current not in chain:
             chain.append(current)
             current = parents[current]

@@ -50,7 +50,8 @@ def snapshotter(root: Path) -> str:
 
 def install_plugins(root: Path) -> None:
     """Into the machine's own /opt/cni/bin, where a network add-on puts its plugins too."""
-    source, target = _cni_folder(), root / "opt/cni/bin"
+    source = _cni_folder()
+    target = root / "opt/cni/bin"
     if source is not None and not target.exists():
         target.mkdir(parents=True)
         for name in containerd_files.CNI_PLUGINS:

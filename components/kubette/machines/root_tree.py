@@ -47,7 +47,6 @@ OWN_DIRECTORIES = {
 ENABLED_UNITS = ("containerd.service", "kubelet.service")
 FRESH_DIRECTORIES = ("run", "tmp", "proc", "sys", "dev")
 # What programs look for in /etc and what is no secret.
-# fmt: off
 COPIED_FROM_ETC = (
     "alternatives", "bash.bashrc", "bindresvport.blacklist", "ca-certificates", "ca-certificates.conf", "crypto-policies", "debian_version",
     "ethertypes", "gai.conf", "host.conf", "inputrc", "iproute2", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "locale.alias", "locale.conf",
@@ -55,8 +54,7 @@ COPIED_FROM_ETC = (
     "rpc", "services", "ssl/certs", "ssl/openssl.cnf", "terminfo", "timezone", "vim", "vimrc", "wgetrc", "xattr.conf", "bash_completion",
     "bash_completion.d",
     "static",  # On NixOS, the other files are links into this directory.
-)
-# fmt: on
+)  # fmt: skip
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them

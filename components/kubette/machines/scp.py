@@ -61,7 +61,9 @@ def place(word: str) -> Place:
 
 def parse(words: Sequence[str]) -> Order:
     """Raises ssh.UsageError."""
-    found, rest, places = Order(), list(words), list[str]()
+    found = Order()
+    rest = list(words)
+    places = list[str]()
     while rest:
         word = rest.pop(0)
         if word == "--":
@@ -72,7 +74,8 @@ def parse(words: Sequence[str]) -> Order:
             continue
         letters = word[1:]
         while letters:
-            letter, letters = letters[0], letters[1:]
+            letter = letters[0]
+            letters = letters[1:]
             if letter in WITH_VALUE:
                 if letter not in OF_USE:
                     raise ssh.UsageError(f"option -- '{letter}' is not for the machines of a kubette cluster")
@@ -114,7 +117,8 @@ def copy(order: Order) -> int:
     while rest:
         host = rest[0].host
         count = next((number for number, source in enumerate(rest) if source.host != host), len(rest))
-        paths, rest = [source.path for source in rest[:count]], rest[count:]
+        paths = [source.path for source in rest[:count]]
+        rest = rest[count:]
         with subprocess.Popen(end(host, "f", order.flags, paths), stdout=subprocess.PIPE) as source:
             sink = subprocess.run(end(order.target.host, "t", flags, [order.target.path]), stdin=source.stdout, check=False)
         failed |= source.returncode or sink.returncode
@@ -156,7 +160,9 @@ def _add(stream: tarfile.TarFile, file: str, name: str) -> None:
         return  # no devices, sockets and pipes
     with open(file, "rb") as content:
         information = stream.gettarinfo(name, name, content)
-        information.type, information.linkname = tarfile.REGTYPE, ""  # hard links too are copied
+        # hard links too are copied
+        information.type = tarfile.REGTYPE
+        information.linkname = ""
         information.size = os.fstat(content.fileno()).st_size
         stream.addfile(information, content)
 
@@ -168,7 +174,8 @@ def take(target: str, must_be_folder: bool, preserve: bool, stream: BinaryIO) ->
     if must_be_folder and not into:
         _complain(target, "Not a directory" if os.path.exists(target) else "No such file or directory")
         return 1
-    code, folders = 0, list[tuple[str, float]]()
+    code = 0
+    folders = list[tuple[str, float]]()
     try:
         with tarfile.open(fileobj=stream, mode="r|") as members:
             for member in members:

@@ -35,7 +35,8 @@ class Destination:
 
 def parse(words: Sequence[str]) -> Destination:
     """ssh's own way with options: they may also stand after the host, and end where the command begins."""
-    found, rest = Destination(), list(words)
+    found = Destination()
+    rest = list(words)
     while rest:
         word = rest.pop(0)
         if word == "--":
@@ -52,13 +53,15 @@ def parse(words: Sequence[str]) -> Destination:
             continue
         letters = word[1:]
         while letters:
-            letter, letters = letters[0], letters[1:]
+            letter = letters[0]
+            letters = letters[1:]
             if letter in WITH_VALUE:
                 if letter not in OF_USE:
                     raise UsageError(f"option -- '{letter}' is not for the machines of a kubette cluster")
                 if not letters and not rest:
                     raise UsageError(f"option requires an argument -- '{letter}'")
-                value, letters = letters or rest.pop(0), ""
+                value = letters or rest.pop(0)
+                letters = ""
                 found.user = value if letter == "l" else found.user
             elif letter in LETTERS:
                 found.terminal = {"t": True, "T": False}.get(letter, found.terminal)

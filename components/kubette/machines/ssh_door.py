@@ -25,7 +25,9 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     """One client. `init_pid` answers PID 1 of a machine by its name; 0 for one that is off, LookupError for none."""
     text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, STREAMS)
     request = json.loads(text)
-    name, command, term = str(request["machine"]), [str(word) for word in request["command"]], str(request["term"])
+    name = str(request["machine"])
+    command = [str(word) for word in request["command"]]
+    term = str(request["term"])
     if len(descriptors) != STREAMS:
         raise ValueError("no streams")
     try:

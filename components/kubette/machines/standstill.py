@@ -11,7 +11,8 @@ from pathlib import Path
 
 from kubette.machines import cgroups, client, processes
 
-SETTLE_TRIES, SETTLE_PAUSE_S = 3000, 0.01
+SETTLE_TRIES = 3000
+SETTLE_PAUSE_S = 0.01
 _SHARED_MAPPING = re.compile(rb"^\S+ .w.s \S+ \S+ (\d+)", re.MULTILINE)
 
 
@@ -50,7 +51,8 @@ def _wait_still(name: str, pids: list[int]) -> None:
 
 
 def _is_frozen(init_pid: int) -> bool:
-    base, line = cgroups.hierarchy(), re.search(rb"^0::/(.+)", _read(Path(f"/proc/{init_pid}/cgroup")), re.MULTILINE)
+    base = cgroups.hierarchy()
+    line = re.search(rb"^0::/(.+)", _read(Path(f"/proc/{init_pid}/cgroup")), re.MULTILINE)
     if base is None or line is None:
         return False
     own = base / line[1].decode()

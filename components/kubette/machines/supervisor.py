@@ -30,7 +30,9 @@ log = logs.logger(__name__)
 
 REQUEST_BYTES_MAX = 64 << 10
 CONNECTIONS_MAX = 64
-REBOOTS_MAX, REBOOTS_WINDOW_S = 5, 60.0  # a machine whose init ends at once must not spin
+# a machine whose init ends at once must not spin
+REBOOTS_MAX = 5
+REBOOTS_WINDOW_S = 60.0
 GATEWAY_PAUSE_S = 1.0
 
 INIT = "kubette-init"  # the program that is PID 1
@@ -102,7 +104,9 @@ class Supervisor:
     """Owns the machines of one cluster."""
 
     def __init__(self, place: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
-        self._layout, self._cluster, self._api_socket = place, cluster, api_socket
+        self._layout = place
+        self._cluster = cluster
+        self._api_socket = api_socket
         self._init = init or PROGRAMS[INIT]
         self._loop = EventLoop(SYSTEM_CLOCK)
         self._slots = {m.name: Slot(m) for m in cluster.machines}
@@ -319,8 +323,13 @@ class Supervisor:
             cgroup=None if self._cgroup is None else self._cgroup / slot.machine.name,
             init=self._init,
         )
-        slot.state, slot.reason, slot.error = State.STARTING, "", ""
-        slot.pid, slot.killed, slot.reboot_asked, slot.reports = 0, False, False, b""
+        slot.state = State.STARTING
+        slot.reason = ""
+        slot.error = ""
+        slot.pid = 0
+        slot.killed = False
+        slot.reboot_asked = False
+        slot.reports = b""
         slot.builder, slot.channel = machine.fork_builder(boot)
         self._loop.on_readable(slot.channel.fileno(), lambda: self._read_reports(slot))
 
@@ -388,7 +397,9 @@ class Supervisor:
             slot.timer = None
         failed_boot = slot.state is State.STARTING
         outcome = power.ending(code, slot.reboot_asked, slot.killed)
-        slot.state, slot.pid, slot.started = State.OFF, 0, 0.0
+        slot.state = State.OFF
+        slot.pid = 0
+        slot.started = 0.0
         slot.reason = slot.error or outcome.reason
         if self._cgroup is not None:
             cgroups.remove(self._cgroup, slot.machine.name)
@@ -410,7 +421,8 @@ class Supervisor:
 
     def _settle(self, slot: Slot) -> None:
         """Answer the calls whose machine has come to rest."""
-        waiters, slot.waiters = slot.waiters, []
+        waiters = slot.waiters
+        slot.waiters = []
         for call, wanted in waiters:
             if slot.state is wanted:
                 call.answer(slot.status())
@@ -475,7 +487,9 @@ class Supervisor:
             finally:
                 os._exit(code)
         theirs.close()
-        self._gateway_pid, self._gateway_channel, self._gateway_reports = pid, ours, b""
+        self._gateway_pid = pid
+        self._gateway_channel = ours
+        self._gateway_reports = b""
         self._loop.on_readable(ours.fileno(), self._read_gateway)
         self._tell_gateway()
 
@@ -499,7 +513,8 @@ class Supervisor:
             self._gateway_status = json.loads(line)
 
     def _gateway_ended(self, code: int) -> None:
-        self._gateway_pid, self._gateway_status = 0, {}
+        self._gateway_pid = 0
+        self._gateway_status = {}
         if self._is_closing:
             self._maybe_finish()
             return

@@ -23,7 +23,8 @@ class TreeCopy:
     """Of the folder `source` at `target`, which must not exist. Raises OSError with the path that could not be copied."""
 
     def __init__(self, source: Path, target: Path) -> None:
-        self._source, self._target = source, target
+        self._source = source
+        self._target = target
         target.mkdir(mode=0o700)
         self._settled_before_ns = target.stat().st_ctime_ns - _TIME_GRAIN_NS
         self._copied: dict[str, tuple[int, int]] = {}  # path to the inode and ctime that its copy is of
@@ -40,12 +41,15 @@ class TreeCopy:
         self._run(is_draft=False, distrusted=distrusted)
 
     def _run(self, is_draft: bool, distrusted: Collection[int]) -> None:
-        self._is_draft, self._distrusted, self._first_names = is_draft, distrusted, {}
+        self._is_draft = is_draft
+        self._distrusted = distrusted
+        self._first_names = {}
         with _opened(self._source, _READ | os.O_DIRECTORY) as source, _opened(self._target, _READ | os.O_DIRECTORY) as target:
             self._folder(source, target, "")
 
     def _folder(self, source: int, target: int, prefix: str) -> None:
-        names, present = os.listdir(source), set(os.listdir(target))
+        names = os.listdir(source)
+        present = set(os.listdir(target))
         for name in present.difference(names):
             _remove(target, name)
         for name in names:
@@ -106,7 +110,8 @@ def _remove(folder: int, name: str) -> None:
 def _copy_file(source: int, target: int, name: str) -> None:
     """Zeros become holes: etcd's log is 64 MB of them, which its first fsync would have to write."""
     with _opened(name, _READ, source) as original, _opened(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, target) as copy:
-        size, at = os.fstat(original).st_size, 0
+        size = os.fstat(original).st_size
+        at = 0
         while (at := _next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
             at += len(chunk) if _ZEROS.startswith(chunk) else os.pwrite(copy, chunk, at)
         os.ftruncate(copy, size)

@@ -24,9 +24,11 @@ class Credentials:
 def of_entry(entry: object) -> Credentials:
     if not isinstance(entry, dict):
         raise ImageError("an entry of auths is not an object")
-    username, password, joined, identity, registry = (
-        str(entry.get(key) or "") for key in ("username", "password", "auth", "identitytoken", "registrytoken")
-    )
+    username = str(entry.get("username") or "")
+    password = str(entry.get("password") or "")
+    joined = str(entry.get("auth") or "")
+    identity = str(entry.get("identitytoken") or "")
+    registry = str(entry.get("registrytoken") or "")
     if joined:
         try:
             username, password = base64.b64decode(joined + "==").decode().split(":", 1)

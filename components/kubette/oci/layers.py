@@ -34,7 +34,9 @@ def describe(layer: str) -> Description:
 
 def resolve(path: str, link_at: Callable[[str], str | None]) -> str:
     """`path` with links followed as a process inside the tree would: never out of it (upstream's SecureJoin)."""
-    parts, done, links = path.split("/"), "", 0
+    parts = path.split("/")
+    done = ""
+    links = 0
     while parts:
         part = parts.pop(0)
         if part in ("", "."):

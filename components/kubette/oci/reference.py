@@ -50,7 +50,8 @@ def parse(text: str) -> Reference:
         raise InvalidReference("invalid reference format")
     head, slash, path = rest.partition("/")
     if not slash or not ("." in head or ":" in head or head == "localhost"):
-        head, path = DEFAULT_DOMAIN, rest
+        head = DEFAULT_DOMAIN
+        path = rest
     elif head == "index.docker.io":
         head = DEFAULT_DOMAIN
     path, _, tag = path.partition(":")

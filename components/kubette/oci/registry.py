@@ -45,7 +45,9 @@ class Repository:
     ) -> None:
         self.host = host
         self.waited_s = 0.0  # because of 429
-        self._transport, self._image, self._credentials = way, image, credentials
+        self._transport = way
+        self._image = image
+        self._credentials = credentials
         self._base = f"{host.url}/{image.path}"
         # A mirror of several registries is told which one is meant.
         self._query = "" if host.name == hosts.default(image.registry).name else f"?ns={urllib.parse.quote(image.registry)}"
@@ -191,7 +193,8 @@ class Repository:
         try:
             if known.identity_token:
                 form += [("grant_type", "refresh_token"), ("refresh_token", known.identity_token), ("client_id", "containerd-client")]
-                method, headers = "POST", {"Content-Type": "application/x-www-form-urlencoded"}
+                method = "POST"
+                headers = {"Content-Type": "application/x-www-form-urlencoded"}
                 response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode())
             else:
                 method, headers = "GET", {"Authorization": transport.basic(known.username, known.password)} if known else {}

@@ -95,7 +95,8 @@ class Store:
 
     def _ensure(self, diff_id: str, source: Source, failed: threading.Event) -> None:
         name = self._name(diff_id)
-        final, making = index.layer_path(self.root, name), self._incoming / name
+        final = index.layer_path(self.root, name)
+        making = self._incoming / name
         spool = self._incoming / f"{name}.{source.blob.digest[-16:]}"
         # Who comes second waits here, and finds the layer made.
         with _locked(self._incoming / f"{name}.lock"):

@@ -9,14 +9,17 @@ from kubette.oci import manifests
 from kubette.oci.errors import ImageError
 
 PIECE_BYTES = 256 << 10
-_GZIP, _ZSTD, _ZSTD_SKIPPABLE = b"\x1f\x8b\x08", b"\x28\xb5\x2f\xfd", b"\x2a\x4d\x18"
+_GZIP = b"\x1f\x8b\x08"
+_ZSTD = b"\x28\xb5\x2f\xfd"
+_ZSTD_SKIPPABLE = b"\x2a\x4d\x18"
 
 Pieces = Iterator[bytes]
 
 
 class _File(io.RawIOBase):
     def __init__(self, pieces: Pieces) -> None:
-        self._pieces, self._rest = pieces, memoryview(b"")
+        self._pieces = pieces
+        self._rest = memoryview(b"")
 
     def readable(self) -> bool:
         return True

@@ -46,7 +46,9 @@ class Transport:
     def __init__(
         self, offline: bool = False, patience_s: float = CONNECT_TIMEOUT_S, inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None
     ) -> None:
-        self._offline, self._patience_s, self._inner = offline, patience_s, inner
+        self._offline = offline
+        self._patience_s = patience_s
+        self._inner = inner
 
     def send(self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
         """The answer, whatever its status; closing it closes the connection. Raises ImageError."""
@@ -91,7 +93,8 @@ class Transport:
 
     def _connect(self, url: urllib.parse.SplitResult) -> tuple[socket.socket, urllib.parse.SplitResult | None]:
         name, port = _address(url)
-        proxy, inner = None, self._inner(name)
+        proxy = None
+        inner = self._inner(name)
         if inner is not None:
             sock = _connected(inner[0], (inner[1], port), self._patience_s)
         elif hosts.is_loopback(name):
@@ -158,7 +161,8 @@ def _tunnel(sock: socket.socket, authority: str, proxy: urllib.parse.SplitResult
 def _context(authorities: str, client: str, skip_verify: bool) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if skip_verify:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     else:
         system_trust.load(context)
     if authorities:

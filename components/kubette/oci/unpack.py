@@ -21,7 +21,9 @@ from kubette.stdx import id_maps
 HEADER_BYTES_MAX = 1 << 20  # of a long name or the PAX records of one entry, as in Go
 DEPTH_MAX = 256  # deeper trees could not be removed again
 BLOCK_BYTES = 4096
-_WHITEOUT, _OPAQUE, _ATTRIBUTE = ".wh.", ".wh..wh..opq", "SCHILY.xattr."
+_WHITEOUT = ".wh."
+_OPAQUE = ".wh..wh..opq"
+_ATTRIBUTE = "SCHILY.xattr."
 _NOT_AN_IMAGES_TO_SET = ("trusted.", "user.overlay.", "security.selinux")
 _FULL = (errno.ENOSPC, errno.EDQUOT)
 
@@ -33,7 +35,8 @@ def bytes_allowed(packed: int) -> int:
 
 def unpack(archive: streams.Pieces, root: str, bytes_max: int) -> layers.Description:
     """Make the directory `root` of an uncompressed archive, which is read to its end. Raises ImageError."""
-    source, tree = _Source(archive, bytes_max), _Tree(root, bytes_max)
+    source = _Source(archive, bytes_max)
+    tree = _Tree(root, bytes_max)
     for entry in source.entries():
         try:
             tree.add(entry, source)
@@ -50,8 +53,10 @@ class _Source:
     """The archive as a file that goes forward only."""
 
     def __init__(self, pieces: streams.Pieces, bytes_max: int) -> None:
-        self._file, self._bytes_max = streams.as_file(pieces), bytes_max
-        self._position, self._last = 0, b""
+        self._file = streams.as_file(pieces)
+        self._bytes_max = bytes_max
+        self._position = 0
+        self._last = b""
 
     def tell(self) -> int:
         return self._position
@@ -92,7 +97,8 @@ class _Source:
                 raise ImageError("archive/tar: unexpected EOF")
             while piece:
                 written = os.pwrite(fd, piece, offset)
-                offset, piece = offset + written, piece[written:]
+                offset = offset + written
+                piece = piece[written:]
 
 
 class _Tree:
@@ -101,7 +107,8 @@ class _Tree:
     def __init__(self, root: str, bytes_max: int) -> None:
         os.mkdir(root)
         os.chmod(root, 0o755)  # a home with the setgid bit would hand its group down
-        self._root, self._bytes_max = root, bytes_max
+        self._root = root
+        self._bytes_max = bytes_max
         self._description = layers.Description()
         # Every directory there is, with its entry unless it is only implied. No link is on the way to any of them.
         self._directories: dict[str, tarfile.TarInfo | None] = {"": None}
@@ -238,7 +245,8 @@ class _Tree:
 
     def finish(self) -> layers.Description:
         """Whiteouts concern lower layers only, wherever they stood in the archive; directories get their rights and times when they are full."""
-        description, directories = self._description, self._directories
+        description = self._description
+        directories = self._directories
         description.opaque = sorted((self._opaque | self._whiteouts) & directories.keys())
         description.whiteouts = sorted(p for p in self._whiteouts if p.rpartition("/")[0] in directories and not os.path.lexists(self._root + p))
         try:

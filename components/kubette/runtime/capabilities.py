@@ -87,7 +87,8 @@ def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False)
     """The names a container keeps, in the kernel's order."""
     if privileged:
         return list(NAMES)
-    adds, drops = [_short(n) for n in add], [_short(n) for n in drop]
+    adds = [_short(n) for n in add]
+    drops = [_short(n) for n in drop]
     for name in (*adds, *drops):
         if name != "ALL" and name not in NAMES:
             raise UnknownCapability(f'unknown capability "CAP_{name}"')

@@ -266,7 +266,8 @@ class Containers:
     async def _ask_to_stop(self, container: records.Container, exited: asyncio.Event) -> None:
         """The stop signal. The kernel throws away what the first process of a pid namespace does not catch, so a program that has just been
         started and has not got to its handlers would never hear of it: it is told again when it has."""
-        number, pid = self.stop_signal(container), container.status.pid
+        number = self.stop_signal(container)
+        pid = container.status.pid
         unheard = not _catches(pid, number)
         await self._init.kill(container.unit, number)
         self._signalled.add(container.id)
@@ -367,7 +368,9 @@ class Containers:
 
     def _finish(self, container: records.Container, code: int, reason: str, message: str, at_ns: int = 0) -> None:
         status = container.status
-        status.exit_code, status.reason, status.message = code, reason, message
+        status.exit_code = code
+        status.reason = reason
+        status.message = message
         status.finished_at = max(at_ns or self._now_ns(), status.started_at)
         status.pid = 0
         self.store.save(container)

@@ -98,7 +98,8 @@ def age(created_ns: int, now_ns: int) -> str:
 
 def size(number: int) -> str:
     """units.HumanSizeWithPrecision(…, 3): decimal units, three digits."""
-    value, units = float(number), ["B", "kB", "MB", "GB", "TB"]
+    value = float(number)
+    units = ["B", "kB", "MB", "GB", "TB"]
     while value >= 1000 and len(units) > 1:
         value /= 1000
         units.pop(0)

@@ -25,7 +25,8 @@ from kubette.runtime import launcher, syscalls
 from kubette.runtime.one_id import interception
 from kubette.stdx import descriptors
 
-TERMINAL, FAILURE = b"t", b"E"
+TERMINAL = b"t"
+FAILURE = b"E"
 
 
 class Order(NamedTuple):

@@ -29,7 +29,8 @@ NOT_STARTED = "failed to exec in container: failed to start exec: OCI runtime ex
 
 async def _ready(fds: Collection[int], write: bool = False) -> None:
     """Until one of them can be read, or written."""
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     add, remove = (loop.add_writer, loop.remove_writer) if write else (loop.add_reader, loop.remove_reader)
     for fd in fds:
         add(fd, ready.set)

@@ -21,7 +21,9 @@ class HostStore:
     """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
 
     def __init__(self, now: clock.Clock, root: Path = Path(door.STORE), socket: str = door.SOCKET) -> None:
-        self._clock, self._root, self._socket = now, root, socket
+        self._clock = now
+        self._root = root
+        self._socket = socket
         self._machine = _text(door.MACHINE_ID).strip()
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
@@ -35,7 +37,8 @@ class HostStore:
         except OSError:
             version = None
         if version != self._version:
-            self._version, self._images = version, []
+            self._version = version
+            self._images = []
             try:
                 contents, owners = index.read(self._root), id_maps.fingerprint()
                 held = [(contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()]

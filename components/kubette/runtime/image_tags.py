@@ -40,7 +40,9 @@ class Tags:
         found = _VERSION.fullmatch(text.removeprefix(self.prefix)) if text.startswith(self.prefix) and any(self.last) else None
         if found is None:
             return False
-        major, minor, patch = int(found[1]), found[2], found[3]
+        major = int(found[1])
+        minor = found[2]
+        patch = found[3]
         if minor is None:
             return self.first[0] <= major <= self.last[0]
         return self.first <= (major, int(minor)) <= self.last and int(patch or 0) <= self.patch_max

@@ -15,7 +15,8 @@ from kubette.stdx import id_maps
 
 def mount(image: dict[str, Any], layer: str, root: str) -> None:
     """Show the image at `root`; what is written there goes to the directory `layer`."""
-    stack, own = layers.Stack(image["layers"]), f"{layer}/root"
+    stack = layers.Stack(image["layers"])
+    own = f"{layer}/root"
     refusal = next((description.unmarked for _, description in stack.layers if description.unmarked), "")
     if stack.layers and not refusal:
         refusal = _overlay([tree for tree, _ in stack.layers], own, f"{layer}/work", root)
@@ -39,7 +40,8 @@ def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
     """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root cannot."""
     mounts = []
     for number, path in enumerate(paths):
-        source, original = f"{layer}/volumes/{number}", layers.inside(root, path)
+        source = f"{layer}/volumes/{number}"
+        original = layers.inside(root, path)
         if original == root or os.path.isfile(original):
             continue
         os.makedirs(source)

@@ -88,7 +88,9 @@ class Images:
     """`path` is the file that remembers what was pulled from `catalogue`."""
 
     def __init__(self, path: Path, catalogue: dict[str, image_catalogue.Image], host: host_store.HostStore) -> None:
-        self._path, self._catalogue, self.host = path, catalogue, host
+        self._path = path
+        self._catalogue = catalogue
+        self.host = host
         self._played: dict[str, Pulled] = {}
         self._real: list[Pulled] = []
         self._real_of: object = None
@@ -124,7 +126,8 @@ class Images:
 
     def find(self, text: str) -> Pulled | None:
         """By id (whole, or a prefix of at least 12 digits as crictl shows), name or digest; None when it is not here."""
-        bare, key = text.removeprefix("sha256:"), _key(text)
+        bare = text.removeprefix("sha256:")
+        key = _key(text)
         return next((one for one in self if key in one.names or (len(bare) >= 12 and one.id.removeprefix("sha256:").startswith(bare))), None)
 
     async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
@@ -165,7 +168,8 @@ class Images:
         return entry if entry is not None and wanted.digest in ("", entry.digest(wanted.tag or "latest")) else None
 
     def _play(self, wanted: reference.Reference, why: str) -> str:
-        entry, known = self._entry(wanted), self._catalogue.get(wanted.repository)
+        entry = self._entry(wanted)
+        known = self._catalogue.get(wanted.repository)
         if entry is None:
             has = f"has these tags: {known.tags}" if known is not None and known.tags is not None else "does not have it"
             raise errors.NotFound(f'failed to resolve reference "{wanted}": {wanted}: not found ({why and f"{why}, and "}the image catalogue {has})')

@@ -25,7 +25,8 @@ class HostLocal:
         held = self.held(owner)
         if held:
             return held
-        first, last = int(self.subnet.network_address) + 2, int(self.subnet.broadcast_address) - 1
+        first = int(self.subnet.network_address) + 2
+        last = int(self.subnet.broadcast_address) - 1
         start = self._last() + 1
         for offset in range(last - first + 1):
             number = first + (start - first + offset) % (last - first + 1)

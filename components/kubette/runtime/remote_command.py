@@ -15,7 +15,12 @@ from kubette.runtime import sessions, wire
 from kubette.runtime.errors import CriError
 from kubette.stdx import tasks
 
-STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
+STDIN = 0
+STDOUT = 1
+STDERR = 2
+ERROR = 3
+RESIZE = 4
+CLOSE = 255
 WEBSOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io", "")
 SPDY_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io", "")
 # How long a client may take to open its streams (upstream's streamCreationTimeout).
@@ -194,9 +199,11 @@ class _WebSocketClient:
         async for message in self._messages:
             if not message:
                 continue
-            channel, data = message[0], message[1:]
+            channel = message[0]
+            data = message[1:]
             if self._base64:
-                channel, data = channel - ord("0"), base64.b64decode(data)
+                channel = channel - ord("0")
+                data = base64.b64decode(data)
             if channel == STDIN and data:
                 yield "stdin", data
             elif channel == RESIZE:

@@ -45,7 +45,8 @@ def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
     """Make the directories that are to be written into ours. The kernel copies up no directory whose owner the user namespace does not map,
     and the host's root is not mapped for an ordinary user; a directory that is in the upper layer already needs no copy."""
     for path in writable:
-        here, parts = "", os.path.dirname(path)[len(lower) :].strip("/").split("/") if path.startswith(lower + "/") else []
+        here = ""
+        parts = os.path.dirname(path)[len(lower) :].strip("/").split("/") if path.startswith(lower + "/") else []
         for part in parts:
             here = f"{here}/{part}"
             # Where the lower tree has no directory, the overlay can make one; what it reaches by a link has a path of its own.
@@ -58,7 +59,8 @@ def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
 def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) -> bool:
     """Lay a writable view of `lower` on `target`; False when no layer directory can carry one."""
     for layer in layers:
-        upper, work = f"{layer}/upper{lower}", f"{layer}/work{lower.replace('/', '-')}"
+        upper = f"{layer}/upper{lower}"
+        work = f"{layer}/work{lower.replace('/', '-')}"
         for options in (",userxattr", ""):
             try:
                 os.makedirs(upper, exist_ok=True)
@@ -212,7 +214,8 @@ def _hide(root: str, masked: list[str], readonly: list[str]) -> None:
 
 def _lay_catalogue_image(spec: dict[str, Any]) -> None:
     tree = spec["root"]
-    layer, root = tree["layer"], tree["rootfs"]
+    layer = tree["layer"]
+    root = tree["rootfs"]
     for path, mode in tree["directories"].items():
         os.makedirs(root + path, exist_ok=True)
         os.chmod(root + path, mode)
@@ -246,7 +249,8 @@ def build(spec: dict[str, Any]) -> None:
     # Those are taken while they still are the machine's peers.
     shared = {m["target"]: syscalls.clone_tree(m["source"]) for m in spec["mounts"] if m.get("propagation") == "rshared"}
     syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
-    layer, root = tree["layer"], tree["rootfs"]
+    layer = tree["layer"]
+    root = tree["rootfs"]
     os.makedirs(f"{layer}/root", exist_ok=True)
     os.makedirs(root, exist_ok=True)
     image = tree.get("image")

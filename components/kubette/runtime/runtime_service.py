@@ -59,10 +59,12 @@ class RuntimeService:
     async def Status(self, request: api_pb2.StatusRequest) -> api_pb2.StatusResponse:
         runtime = api_pb2.RuntimeCondition(type="RuntimeReady", status=self._init_connected())
         if not runtime.status:
-            runtime.reason, runtime.message = "InitNotReady", "the machine's init does not answer"
+            runtime.reason = "InitNotReady"
+            runtime.message = "the machine's init does not answer"
         network = api_pb2.RuntimeCondition(type="NetworkReady", status=bool(self._network.pod_cidr()))
         if not network.status:
-            network.reason, network.message = "NetworkPluginNotReady", pod_network.NOT_READY
+            network.reason = "NetworkPluginNotReady"
+            network.message = pod_network.NOT_READY
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
             runtime_handlers=[
@@ -133,7 +135,8 @@ class RuntimeService:
         return response
 
     async def ListPodSandbox(self, request: api_pb2.ListPodSandboxRequest) -> api_pb2.ListPodSandboxResponse:
-        wanted, items = request.filter, []
+        wanted = request.filter
+        items = []
         for sandbox in self._sandboxes.store:
             if wanted.id and not sandbox.id.startswith(wanted.id):
                 continue
@@ -186,7 +189,8 @@ class RuntimeService:
         return api_pb2.RemoveContainerResponse()
 
     async def ListContainers(self, request: api_pb2.ListContainersRequest) -> api_pb2.ListContainersResponse:
-        wanted, found = request.filter, []
+        wanted = request.filter
+        found = []
         for container in self._containers.store:
             if wanted.id and not container.id.startswith(wanted.id):
                 continue

@@ -116,7 +116,8 @@ class Sandboxes:
         return sandbox.id
 
     async def _start(self, sandbox: records.Sandbox) -> None:
-        status, config = sandbox.status, sandbox.config
+        status = sandbox.status
+        config = sandbox.config
         options = config.linux.security_context.namespace_options
         bundle = self._settings.task(sandbox.id)
         bundle.mkdir(parents=True, mode=0o711)

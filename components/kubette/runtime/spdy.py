@@ -9,7 +9,14 @@ import zlib
 from dataclasses import dataclass, field
 
 _VERSION = 3
-SYN_STREAM, SYN_REPLY, RST_STREAM, SETTINGS, PING, GOAWAY, HEADERS, WINDOW_UPDATE = 1, 2, 3, 4, 6, 7, 8, 9
+SYN_STREAM = 1
+SYN_REPLY = 2
+RST_STREAM = 3
+SETTINGS = 4
+PING = 6
+GOAWAY = 7
+HEADERS = 8
+WINDOW_UPDATE = 9
 _FIN = 1
 FRAME_BYTES_MAX = 1 << 20  # the length field allows 16 MiB, no client of ours sends more than 32 KiB
 DATA_BYTES = 32 << 10
@@ -121,7 +128,8 @@ class Connection:
         if self._inflate.unconsumed_tail:
             raise ProtocolError("header block too large")
         (count,) = struct.unpack_from("!I", raw)
-        position, pairs = 4, {}
+        position = 4
+        pairs = {}
         for _ in range(count):
             words = []
             for _ in range(2):

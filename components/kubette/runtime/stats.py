@@ -93,13 +93,16 @@ class Collector:
 
     def _usage(self, key: str, pid: int) -> tuple[api_pb2.CpuUsage, api_pb2.MemoryUsage, api_pb2.SwapUsage, int]:
         members = self._members(pid) if pid else []
-        now_ns, at = int(self._clock.wall() * 1e9), int(self._clock.monotonic() * 1e9)
+        now_ns = int(self._clock.wall() * 1e9)
+        at = int(self._clock.monotonic() * 1e9)
         last_at, last_cpu = self._last.get(key, (0, 0))
         cpu_ns = max(sum(p.cpu_ns for p in members), last_cpu)
         rate = (cpu_ns - last_cpu) * 10**9 // (at - last_at) if last_at and at > last_at else 0
         self._last[key] = (at, cpu_ns)
         shares = [_memory(p.pid) for p in members]
-        used, anonymous, swapped = (sum(share[i] for share in shares) for i in range(3))
+        used = sum(share[0] for share in shares)
+        anonymous = sum(share[1] for share in shares)
+        swapped = sum(share[2] for share in shares)
         cpu = api_pb2.CpuUsage(timestamp=now_ns, usage_core_nano_seconds=_value(cpu_ns), usage_nano_cores=_value(rate))
         memory = api_pb2.MemoryUsage(timestamp=now_ns, working_set_bytes=_value(used), usage_bytes=_value(used), rss_bytes=_value(anonymous))
         return cpu, memory, api_pb2.SwapUsage(timestamp=now_ns, swap_usage_bytes=_value(swapped)), len(members)

@@ -31,7 +31,9 @@ MS_SLAVE = 1 << 19
 MS_SHARED = 1 << 20
 MS_STRICTATIME = 1 << 24
 MNT_DETACH = 2
-_OPEN_TREE, _MOVE_MOUNT = 428, 429  # the same numbers on every architecture
+# the same numbers on every architecture
+_OPEN_TREE = 428
+_MOVE_MOUNT = 429
 _AT_FDCWD = -100
 _AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 1

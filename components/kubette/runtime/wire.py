@@ -27,10 +27,14 @@ class Request:
     """A request to upgrade, and the three answers to it."""
 
     def __init__(self, client: http1.Answering, head: http1.RequestHead) -> None:
-        self._client, self._head = client, head
-        self.method, self.target, self.listed = head.method, head.target, head.listed
+        self._client = client
+        self._head = head
+        self.method = head.method
+        self.target = head.target
+        self.listed = head.listed
         wanted = [name.lower() for name in head.listed("upgrade")]
-        self.is_websocket, self.is_spdy = "websocket" in wanted, "spdy/3.1" in wanted
+        self.is_websocket = "websocket" in wanted
+        self.is_spdy = "spdy/3.1" in wanted
 
     async def refuse(self, status: int, text: str) -> None:
         body = text.encode() + b"\n"

@@ -13,7 +13,8 @@ from kubette.stdx import clock_setting
 from kubette.stdx.clock_setting import UNSET, Setting
 
 FOLDER = "/run/kubette-clock"  # on machines, and in containers from the catalogue
-SETTING, BELL = "setting", "bell"
+SETTING = "setting"
+BELL = "bell"
 
 
 class Clock(Protocol):

@@ -50,7 +50,8 @@ class Alarm:
     """`loop.call_later` in cluster time."""
 
     def __init__(self, seconds: float, ring: Callable[[], object]) -> None:
-        self._loop, self._ring = asyncio.get_running_loop(), ring
+        self._loop = asyncio.get_running_loop()
+        self._ring = ring
         self._due = self._loop.time() + lead_s() + seconds
         self._handle = self._call_in(seconds)
         _alarms.add(self)

@@ -250,7 +250,8 @@ def _words(error: Exception, text: str = "") -> str:
     from yaml.reader import ReaderError
     from yaml.scanner import ScannerError
 
-    mark, problem = getattr(error, "problem_mark", None), getattr(error, "problem", None)
+    mark = getattr(error, "problem_mark", None)
+    problem = getattr(error, "problem", None)
     if isinstance(error, ReaderError):
         return f"yaml: line {text.count(chr(10), 0, error.position) + 1}: control characters are not allowed"
     if isinstance(error, ComposerError) and mark is not None and "undefined alias" in str(problem):

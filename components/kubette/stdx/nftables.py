@@ -13,29 +13,67 @@ import struct
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-_NETLINK_NETFILTER, _NFNL_SUBSYS_NFTABLES = 12, 10
-_BATCH_BEGIN, _BATCH_END, _NLMSG_ERROR, _NLMSG_DONE = 16, 17, 2, 3
-_NEWTABLE, _DELTABLE, _NEWCHAIN, _DELCHAIN, _NEWRULE, _DELRULE, _NEWSET, _DELSET, _NEWSETELEM, _DELSETELEM = 0, 2, 3, 5, 6, 8, 9, 11, 12, 14
-_GETRULE, _GETSETELEM = 7, 13
-_REQUEST, _ACK, _DUMP, _CREATE, _APPEND = 1, 4, 0x300, 0x400, 0x800
+_NETLINK_NETFILTER = 12
+_NFNL_SUBSYS_NFTABLES = 10
+_BATCH_BEGIN = 16
+_BATCH_END = 17
+_NLMSG_ERROR = 2
+_NLMSG_DONE = 3
+_NEWTABLE = 0
+_DELTABLE = 2
+_NEWCHAIN = 3
+_DELCHAIN = 5
+_NEWRULE = 6
+_DELRULE = 8
+_NEWSET = 9
+_DELSET = 11
+_NEWSETELEM = 12
+_DELSETELEM = 14
+_GETRULE = 7
+_GETSETELEM = 13
+_REQUEST = 1
+_ACK = 4
+_DUMP = 0x300
+_CREATE = 0x400
+_APPEND = 0x800
 _NESTED = 0x8000
-_SET_INTERVAL, _SET_MAP, _SET_TIMEOUT, _SET_FROM_PACKETS, _ELEMENT_IS_END = 4, 8, 16, 32, 1
-_TYPE_ADDRESS, _TYPE_PROTOCOL, _TYPE_PORT = 7, 12, 13  # nft's names for keys: shown by the program, of no meaning to the kernel
+_SET_INTERVAL = 4
+_SET_MAP = 8
+_SET_TIMEOUT = 16
+_SET_FROM_PACKETS = 32
+_ELEMENT_IS_END = 1
+# nft's names for keys: shown by the program, of no meaning to the kernel
+_TYPE_ADDRESS = 7
+_TYPE_PROTOCOL = 12
+_TYPE_PORT = 13
 _DATA_VERDICT = 0xFFFFFF00
-_VERDICT, _REGISTER, _NEXT_REGISTER, _THIRD_REGISTER = 0, 1, 9, 10  # each of the last has the four bytes after those of the one before
-_MARK, _INPUT_DEVICE, _OUTPUT_DEVICE, _PROTOCOL = 3, 6, 7, 16  # of `meta`
+# each of the last has the four bytes after those of the one before
+_VERDICT = 0
+_REGISTER = 1
+_NEXT_REGISTER = 9
+_THIRD_REGISTER = 10
+# of `meta`
+_MARK = 3
+_INPUT_DEVICE = 6
+_OUTPUT_DEVICE = 7
+_PROTOCOL = 16
 _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
 
 BRIDGE = 7  # NFPROTO_BRIDGE: a table of this family sees frames as they pass a bridge
-ACCEPT, DROP, RETURN = 1, 0, -5
+ACCEPT = 1
+DROP = 0
+RETURN = -5
 _JUMP = -3
 PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING = range(5)
 ESTABLISHED_OR_RELATED = 2 | 4
 LOOPBACK = b"\x7f"  # 127.0.0.0/8
 LOCAL = struct.pack("=I", 2)
-FILTER, DESTINATION_NAT, SOURCE_NAT = 0, -100, 100  # priorities: where the kernel's own chains of iptables are
+# priorities: where the kernel's own chains of iptables are
+FILTER = 0
+DESTINATION_NAT = -100
+SOURCE_NAT = 100
 PROTOCOLS = {"TCP": b"\x06", "UDP": b"\x11", "SCTP": b"\x84"}
 
 # Keys of maps, each with nft's name for it and its length: every part fills four bytes.
@@ -160,7 +198,8 @@ def source_kind() -> Expression:
 
 def masked(bits: int, toggled: int = 0) -> Expression:
     """Keep these bits of a number of the kernel's own (a state, a mark), then toggle others."""
-    kept, changed = (_nest(kind, _attribute(1, struct.pack("=I", value))) for kind, value in ((4, bits), (5, toggled)))
+    kept = _nest(4, _attribute(1, struct.pack("=I", bits)))
+    changed = _nest(5, _attribute(1, struct.pack("=I", toggled)))
     return _expression("bitwise", _number(1, _REGISTER), _number(2, _REGISTER), _number(3, 4), kept, changed)
 
 
@@ -293,7 +332,8 @@ class Batch:
     """Changes to one table that the kernel makes together, or not at all. What is referred to must have been made before."""
 
     def __init__(self, table: str, family: int = socket.AF_INET) -> None:
-        self._table, self._family = table, family
+        self._table = table
+        self._family = family
         self._messages: list[tuple[int, int, bytes]] = []
 
     def _add(self, kind: int, flags: int, *attributes: bytes) -> None:
@@ -422,7 +462,8 @@ def read_chains(table: str) -> dict[str, Leads]:
         leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
         registers: dict[bytes, bytes] = {}
         for expression in (dict(_parts(each)) for _, each in _parts(rule.get(4, b""))):
-            kind, fields = _name(expression[1]), dict(_parts(expression.get(2, b"")))
+            kind = _name(expression[1])
+            fields = dict(_parts(expression.get(2, b"")))
             if kind == "immediate":
                 registers[fields[1]] = dict(_parts(fields[2])).get(1, b"")
                 leads.chains.update(_jumps(fields[2]))
@@ -449,7 +490,8 @@ def _name(value: bytes) -> str:
 
 
 def _parts(data: bytes) -> list[tuple[int, bytes]]:
-    parts, at = [], 0
+    parts = []
+    at = 0
     while at + 4 <= len(data):
         length, kind = struct.unpack_from("=HH", data, at)
         parts.append((kind & ~_NESTED, data[at + 4 : at + length]))

@@ -3,7 +3,8 @@
 Whoever opens a file that a person may have written reads it through here, or through `go_yaml`, which does.
 """
 
-_LITTLE, _BIG = b"\xff\xfe", b"\xfe\xff"
+_LITTLE = b"\xff\xfe"
+_BIG = b"\xfe\xff"
 _MARK = "\ufeff"
 
 

@@ -32,7 +32,8 @@ class Scope:
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        owner, self._owner = self._owner, None
+        owner = self._owner
+        self._owner = None
         # Somebody else may have cancelled the owner too: then that counts.
         is_ours = owner is not None and self._has_interrupted and owner.uncancel() == 0
         await self.cancel()

@@ -57,7 +57,9 @@ class _Following:
 
 class Clusters:
     def __init__(self, position: Position, project: Path, boots_ahead: bool) -> None:
-        self._position, self._project, self._boots_ahead = position, project, boots_ahead
+        self._position = position
+        self._project = project
+        self._boots_ahead = boots_ahead
         self._orders: Orders | None = None
         self._alive: list[Cluster] = []
         self._owned: list[Cluster] = []  # by the running test
@@ -119,7 +121,8 @@ class Clusters:
 
     def _order(self, config: ClusterConfig, owner: Node) -> Order:
         """The next cluster is taken to be like this one, unless this one was unlike the last."""
-        ahead, self._ahead = self._ahead, None
+        ahead = self._ahead
+        self._ahead = None
         is_again = self._last_config in (None, config)
         self._last_config = config
         if ahead is not None and not is_again:

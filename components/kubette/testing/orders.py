@@ -21,8 +21,10 @@ class Order:
     """One that was given. Waiting needs no time limit: each of the daemon's steps has one."""
 
     def __init__(self, place: layout.Layout, answer_fd: int, run: runs.Run) -> None:
-        self.place, self._run = place, run
-        self._answers, self._line = os.fdopen(answer_fd, "rb"), b""
+        self.place = place
+        self._run = run
+        self._answers = os.fdopen(answer_fd, "rb")
+        self._line = b""
 
     def wait(self) -> layout.Layout:
         """Raises ClusterError."""
@@ -47,7 +49,8 @@ class Orders:
             raise ClusterError(str(error)) from None
         self._numbers = itertools.count(1)
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        named, myself = own_python.folders(), descriptors.pidfd_open(os.getpid())
+        named = own_python.folders()
+        myself = descriptors.pidfd_open(os.getpid())
         python = own_python.write(self._run.folder / "python", named) if named else sys.executable
         with theirs, open(self._run.log, "ab") as log:
             # A session of its own: neither Ctrl-C nor the kill of a process group reaches it.

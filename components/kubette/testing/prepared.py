@@ -23,7 +23,8 @@ AGE_S_MAX = 12 * 3600.0  # a test may join a node with the bootstrap token, whic
 
 class States:
     def __init__(self, folder: Path) -> None:
-        self._folder, self._source = folder, _source_digest()
+        self._folder = folder
+        self._source = _source_digest()
 
     @contextlib.contextmanager
     def of(self, cluster: spec.Cluster, hollow_config: bytes) -> Iterator[layout.Layout]:

@@ -12,7 +12,10 @@ from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.testing.cluster import Cluster
 
-LINES_OF_OWN, LINES_OF_SYSTEM, ROWS_MAX, LOGS_MAX = 40, 5, 40, 30
+LINES_OF_OWN = 40
+LINES_OF_SYSTEM = 5
+ROWS_MAX = 40
+LOGS_MAX = 30
 ANSWER_TIMEOUT_S = 20.0
 _LOOKS = (("nodes",), ("pods", "--all-namespaces", "--output=wide"), ("events", "--all-namespaces", "--sort-by=.metadata.resourceVersion"))
 

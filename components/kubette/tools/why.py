@@ -14,7 +14,9 @@ from kubette.machines import client, layout, spec
 from kubette.stdx.tables import table
 
 TIMEOUT_S = 60.0
-_SCORED_ROWS, _REFUSED_ROWS = 10, 3  # in all, and for each reason
+# in all, and for each reason
+_SCORED_ROWS = 10
+_REFUSED_ROWS = 3
 _PROGRAMS = {"why": "kubette.kube_scheduler.why:main"}
 
 
@@ -55,7 +57,8 @@ def _explanation(place: layout.Layout, cluster: spec.Cluster, pod: Object) -> Ob
 
 
 def render(answer: Object, is_wide: bool) -> str:
-    nodes, own = answer["nodes"], answer["nodeName"]
+    nodes = answer["nodes"]
+    own = answer["nodeName"]
     fitting = [node for node in nodes if "scores" in node]
     where = f"is on {own}. If {answer['schedulerName']} decided again now" if own else f"has no node. For {answer['schedulerName']}"
     parts = [f"Pod {answer['pod']} {where}, {len(fitting)} of {len(nodes)} nodes {'would ' if own else ''}fit."]

@@ -18,8 +18,10 @@ def _declared(type_name: str, strings: str = "", /, **others: Type) -> Type:
     return object_of(f"kubernetes.{type_name}", {**dict.fromkeys(strings.split(), STRING), **others})
 
 
-_STRINGS, _LABELS = list_of(STRING), map_of(STRING, STRING)
-_KIND, _RESOURCE = _declared("GroupVersionKind", "group version kind"), _declared("GroupVersionResource", "group version resource")
+_STRINGS = list_of(STRING)
+_LABELS = map_of(STRING, STRING)
+_KIND = _declared("GroupVersionKind", "group version kind")
+_RESOURCE = _declared("GroupVersionResource", "group version resource")
 _REQUEST = _declared(
     "AdmissionRequest",
     "subResource requestSubResource name namespace operation",

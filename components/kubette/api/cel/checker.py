@@ -147,15 +147,20 @@ class _Checker:
         return types.optional_of(found) if node.is_optional or holder is not operand else found
 
     def _call(self, node: Call, scope: Scope) -> Type:
-        function, args, is_member = node.function, node.args, node.is_member
+        function = node.function
+        args = node.args
+        is_member = node.is_member
         if is_member and (namespaced := f"{syntax.qualified_name(args[0])}.{function}") in self._functions:
-            function, args, is_member = namespaced, args[1:], False
+            function = namespaced
+            args = args[1:]
+            is_member = False
         given = [self.node(one, scope) for one in args]
         if function in ("_&&_", "_||_"):
             return ERROR if ERROR in list(map(self._truth, args, given)) else BOOL
         if function not in self._functions:
             return self._undeclared(node, function)
-        fitting, results = [], []
+        fitting = []
+        results = []
         for one in self._functions[function]:
             names: dict[str, Type] = {}
             if one.is_member != is_member or len(one.params) != len(given):
@@ -196,7 +201,8 @@ class _Checker:
             return self._refuse(node, f"'{node.type_name}' is not a message type")
         for entry in node.entries:
             assert isinstance(entry.key, Literal)
-            name, given = entry.key.value, self._entry(entry, scope)
+            name = entry.key.value
+            given = self._entry(entry, scope)
             _, wanted = named.find_field(name) or ("", self._refuse(entry.key, f"undefined field '{name}'"))
             if not self.bindings.maybe_unify((wanted, given)):
                 self._refuse(entry.key, f"expected type of field '{name}' is '{wanted}' but provided type is '{given}'")
@@ -224,7 +230,8 @@ class _Checker:
                 self._truth(node.body, body)
                 return BOOL
             case "exists_one":
-                condition, gathered = body, INT
+                condition = body
+                gathered = INT
             case "map":
                 gathered = types.list_of(body)
             case "transformMap":

@@ -84,7 +84,8 @@ class _Estimate(NamedTuple):
             return _Worst(1, named.size if self._declared_size(named.path) is None else None, named.path, named.entries)
         match node:
             case Select():
-                operand, holder = self.node(node.operand, scope), self.checked.types[node.operand]
+                operand = self.node(node.operand, scope)
+                holder = self.checked.types[node.operand]
                 if node.is_test or node.is_optional:
                     return _Worst(operand.cost + node.is_optional)
                 return _Worst(operand.cost + bool(holder.name == "map" or holder.find_field), path=(*operand.path, node.field))
@@ -135,9 +136,11 @@ class _Estimate(NamedTuple):
         return _Worst(cost, len(values), entries=(max((one.bound for one in keys), default=1), max((one.bound for one in values), default=0)))
 
     def _loop(self, node: Loop, scope: _Scope) -> _Worst:
-        over, is_list = self.node(node.over, scope), self.checked.types[node.over].name == "list"
+        over = self.node(node.over, scope)
+        is_list = self.checked.types[node.over].name == "list"
         key_size, value_size = over.entries or (None, None)
-        key, value = _Worst(1, key_size, (*over.path, "@keys")), _Worst(1, value_size, (*over.path, "@values"))
+        key = _Worst(1, key_size, (*over.path, "@keys"))
+        value = _Worst(1, value_size, (*over.path, "@values"))
         scope = {**scope, **dict(zip(node.variables, [value] if is_list and len(node.variables) == 1 else [key, value], strict=False))}
         body = self.node(node.body, scope)
         once, each = _LOOP_COSTS[node.macro]

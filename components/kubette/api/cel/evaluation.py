@@ -219,7 +219,8 @@ def _fallback(choose: Overload, first: Run, other: Step) -> Run:
 
 def _equality(wanted: bool, left: Run, right: Run) -> Run:
     def run(frame: Frame) -> bool:
-        one, other = left(frame), right(frame)
+        one = left(frame)
+        other = right(frame)
         if type(one) is str and type(other) is str:
             frame.cost += (min(len(one), len(other)) + 9) // 10
             return (one == other) is wanted
@@ -280,7 +281,8 @@ def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
     def run(frame: Frame) -> Any:
         made = {}
         for entry, key_step, value_step in zip(node.entries, keys, values, strict=True):
-            key, value = _key(key_step.run(frame)), value_step.run(frame)
+            key = _key(key_step.run(frame))
+            value = value_step.run(frame)
             if not entry.is_optional:
                 made[key] = value
             elif not isinstance(value, Optional):
@@ -302,7 +304,8 @@ def _rounds(frame: Frame, collection: Any, slots: list[object], cost: int) -> It
     variables = frame.variables
     if not isinstance(collection, list | dict):
         raise EvaluationError(f"got 'types.{type_of(collection).name.capitalize()}', expected iterable type")
-    first, last = slots[0], slots[-1]
+    first = slots[0]
+    last = slots[-1]
     pairs: Iterable[tuple[Any, Any]] = collection.items() if isinstance(collection, dict) and first is not last else enumerate(collection)
     for key, value in pairs:
         variables[first] = key
@@ -317,7 +320,8 @@ def _loop(macro: str, over: Step, slots: list[object], condition: Step, body: St
     compute = body.run
 
     def quantify(frame: Frame) -> bool:
-        decisive, failure = macro == "exists", None
+        decisive = macro == "exists"
+        failure = None
         collection = over.run(frame)
         for done, _ in enumerate(_rounds(frame, collection, slots, body.cost + 3 + decisive), 1):
             try:

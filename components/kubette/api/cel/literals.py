@@ -18,7 +18,8 @@ def issues(checked: Checked, node: Node, may_mix: bool = False) -> Issues:
             below = [node.operand]
         case Call():
             yield from _unreadable(checked, node)
-            below, may_mix = [*node.args], may_mix or node.function == "format"
+            below = [*node.args]
+            may_mix = may_mix or node.function == "format"
         case Aggregate():
             if not node.is_object and not may_mix:
                 yield from _mixed(checked, node)

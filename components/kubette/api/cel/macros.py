@@ -59,7 +59,10 @@ class _Expansion:
         return self._loop(call, count) if count and call.is_member and since <= self.minor else call
 
     def _loop(self, call: Call, count: int) -> Node:
-        at, macro, over, rest = call.at, call.function, call.args[0], call.args[1 + count :]
+        at = call.at
+        macro = call.function
+        over = call.args[0]
+        rest = call.args[1 + count :]
         names: list[str] = []
         for variable in call.args[1 : 1 + count]:
             if not isinstance(variable, Name):

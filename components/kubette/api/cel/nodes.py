@@ -106,7 +106,8 @@ def _pointing(text: str, at: int, message: str) -> str:
     if not text:
         return f"ERROR: <input>:1:0: {message}"
     start = text.rfind("\n", 0, at) + 1
-    number, column = text.count("\n", 0, at) + 1, at - start
+    number = text.count("\n", 0, at) + 1
+    column = at - start
     line = text[start:].partition("\n")[0].replace("\t", " ")
     said = f"ERROR: <input>:{number}:{column + 1}: {message}"
     if len(line) > _QUOTED_LINE_MAX:

@@ -161,7 +161,8 @@ def reader(schema: Schema) -> Reader | None:
 
 
 def _list_reader(schema: Schema) -> Reader | None:
-    read, keys = reader(items_schema(schema) or {}), list_keys(schema)
+    read = reader(items_schema(schema) or {})
+    keys = list_keys(schema)
     if schema.get("x-kubernetes-list-type") in ("set", "map"):
         return _only(list, lambda items: UnorderedList(list(map(read, items)) if read else items, keys))
     return _only(list, lambda items: list(map(read, items))) if read else None

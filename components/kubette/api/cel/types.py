@@ -40,8 +40,15 @@ class Type:
         return self.name in ("dyn", "any", "!error!")
 
 
-BOOL, BYTES, DOUBLE, INT, STRING = Type("bool"), Type("bytes"), Type("double"), Type("int"), Type("string")
-DYN, ERROR, NULL, TIMESTAMP = Type("dyn"), Type("!error!"), Type("null"), Type("timestamp")
+BOOL = Type("bool")
+BYTES = Type("bytes")
+DOUBLE = Type("double")
+INT = Type("int")
+STRING = Type("string")
+DYN = Type("dyn")
+ERROR = Type("!error!")
+NULL = Type("null")
+TIMESTAMP = Type("timestamp")
 OPTIONAL = "optional_type"
 
 

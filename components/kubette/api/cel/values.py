@@ -8,7 +8,9 @@ from typing import Any, ClassVar
 
 from kubette.api.cel.types import OPTIONAL, Type
 
-INT_MIN, INT_MAX, UINT_MAX = -(2**63), 2**63 - 1, 2**64 - 1
+INT_MIN = -(2**63)
+INT_MAX = 2**63 - 1
+UINT_MAX = 2**64 - 1
 ESCAPES = str.maketrans({letter: f"\\{name}" for letter, name in zip('\a\b\f\n\r\t\v\\"', 'abfnrtv\\"', strict=True)})
 NO_SUCH_OVERLOAD = "no such overload"
 

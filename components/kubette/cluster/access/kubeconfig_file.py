@@ -15,7 +15,8 @@ from kubette.machines import layout, spec
 from kubette.stdx import files, go_yaml
 
 SECTIONS = ("clusters", "users", "contexts")
-LOCK_ATTEMPTS, LOCK_PAUSE_S = 20, 0.1
+LOCK_ATTEMPTS = 20
+LOCK_PAUSE_S = 0.1
 
 
 def default_path(environ: dict[str, str]) -> Path:

@@ -45,7 +45,8 @@ def has_ended(place: layout.Layout, path: Path) -> bool:
 
 def renew(place: layout.Layout, cluster: spec.Cluster) -> int:
     """Of a cluster that is down; answers how many. Those of an authority whose key is elsewhere stay as they are. Raises CommandError."""
-    contents, now = _files(place, cluster), _now(place)
+    contents = _files(place, cluster)
+    now = _now(place)
     found = _certificates(contents)
     anew: dict[Certificate, Certificate] = {}
     for authority in (each for each in found if _is_issued_by(each, each)):
@@ -54,7 +55,8 @@ def renew(place: layout.Layout, cluster: spec.Cluster) -> int:
         key = _key_of(authority, contents) if due else None
         if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
             # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be signed again.
-            key, due = pki.new_keys(1)[0], family
+            key = pki.new_keys(1)[0]
+            due = family
         if key is not None:
             anew |= {each: _signed(each, key.public_key() if each == authority else each.public_key(), authority, key, now) for each in due}
     for path, content in contents.items():

@@ -11,7 +11,8 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 CERTIFICATES = "var/lib/kubelet/pki"
 CURRENT = "kubelet-client-current.pem"
 RENEWED_BY = 0.91  # of a certificate's life: a kubelet takes a moment between 70 and 90 %
-PATIENCE_S, LOOK_S = 20.0, 0.05
+PATIENCE_S = 20.0
+LOOK_S = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,5 +62,6 @@ def _planned(machine: str, folder: Path) -> Rotation | None:
         certificate = x509.load_pem_x509_certificate((folder / (folder / CURRENT).readlink().name).read_bytes())
     except (OSError, ValueError):
         return None
-    begin, end = certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
+    begin = certificate.not_valid_before_utc.timestamp()
+    end = certificate.not_valid_after_utc.timestamp()
     return Rotation(machine, folder, begin + (end - begin) * RENEWED_BY, end)

@@ -23,7 +23,8 @@ def parse(text: str) -> float:
 
 def text(seconds: float) -> str:
     """With its sign, to the second: `+1y2d5m`."""
-    left, parts = round(abs(seconds)), ""
+    left = round(abs(seconds))
+    parts = ""
     for unit, size in (("y", YEAR_S), ("d", DAY_S), ("h", 3600), ("m", 60), ("s", 1)):
         count, left = divmod(left, size)
         parts += f"{count}{unit}" if count else ""

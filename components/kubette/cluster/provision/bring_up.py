@@ -59,8 +59,11 @@ class BringUp:
     """One run of `kubette up`. Each phase can be told to go on where an earlier run stopped."""
 
     def __init__(self, place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
-        self._place, self.cluster, self._progress = place, cluster, progress
-        self._token, self._certificate_key = new_token(), secrets.token_hex(32)
+        self._place = place
+        self.cluster = cluster
+        self._progress = progress
+        self._token = new_token()
+        self._certificate_key = secrets.token_hex(32)
         self._token_is_known = False
         self._pids: dict[str, int] = {}
         self._started: dict[str, float] = {}

@@ -64,7 +64,8 @@ class HardWay(BringUp):
         from kubette.cluster.provision import hard_way_certificates
 
         pairs = hard_way_certificates.issue(self.cluster, datetime.datetime.now(datetime.UTC))
-        units, encryption_key = unit_texts(), secrets.token_bytes(32)
+        units = unit_texts()
+        encryption_key = secrets.token_bytes(32)
         for machine in self.cluster.machines:
             tree = hard_way_files.tree(self.cluster, machine, pairs, units, kubeadm_config.audit_policy(), encryption_key)
             tree_writer.write(self._place.machine_root(machine.name), tree)
@@ -73,9 +74,11 @@ class HardWay(BringUp):
     def _put_programs(self) -> None:
         """The programs where the units look for them; anew at each start, since our own may have moved. What a user has put there stays."""
         for machine in self.cluster.machines:
-            root, made = self._place.machine_root(machine.name), hard_way_files.Tree()
+            root = self._place.machine_root(machine.name)
+            made = hard_way_files.Tree()
             for name in hard_way_files.programs_of(machine):
-                path, target = root / "usr/local/bin" / name, programs.PROGRAMS[name]
+                path = root / "usr/local/bin" / name
+                target = programs.PROGRAMS[name]
                 inside = root / str(path.readlink()).lstrip("/") if path.is_symlink() else path
                 if not inside.exists() or programs.is_script_of(inside.read_bytes(), target):
                     made.add(f"usr/local/bin/{name}", programs.script(target, sys.executable), 0o755)

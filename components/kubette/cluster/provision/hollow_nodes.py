@@ -28,7 +28,8 @@ from kubette.stdx.tasks import Scope
 NAME = "hollow-nodes"
 USER = f"kubette:{NAME}"
 STALL_S = 180.0  # without one more node
-_FOLDER, _UNIT = f"etc/{NAME}", f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
+_FOLDER = f"etc/{NAME}"
+_UNIT = f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
 _NOT_YET = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 # They are of use only where they really run.
 _ADDONS = ((resources.DEPLOYMENTS, "coredns"), (resources.DAEMONSETS, "kube-proxy"))
@@ -59,7 +60,8 @@ def read(place: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
 def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:
     """Afterwards these hollow nodes are there, and no others. Raises PhaseError."""
     machine = cluster.control_planes[0]
-    root, count = place.machine_root(machine.name), cluster.hollow_nodes
+    root = place.machine_root(machine.name)
+    count = cluster.hollow_nodes
     if not count and not (root / _UNIT).exists():
         return
     with progress.phase(f"Starting {count} hollow nodes" if count else "Removing the hollow nodes"):
@@ -84,7 +86,8 @@ def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progre
 
 
 def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_way_files.Tree:
-    machine, made = cluster.control_planes[0], hard_way_files.Tree()
+    machine = cluster.control_planes[0]
+    made = hard_way_files.Tree()
     authority = pki.load_authority(
         place.machine_root(machine.name) / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES), "ca"
     )
@@ -92,7 +95,8 @@ def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_w
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
     (key,) = pki.new_keys(1, "ECDSA-P256")
     now = datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
-    ca, pair = pki.pem(authority.certificate), (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
+    ca = pki.pem(authority.certificate)
+    pair = (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
     made.add(f"{_FOLDER}/config.yaml", config)
     made.add(f"{_FOLDER}/ca.crt", ca)
     made.add_pair(f"{_FOLDER}/tls", pair)
@@ -128,7 +132,8 @@ async def _prepare(place: layout.Layout) -> None:
 async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
     """Deletes the nodes of an earlier plan, and waits for those of this one; answers who did not come."""
     names = {node.name for node in plan.nodes}
-    missing, progressed = set(names), asyncio.Event()
+    missing = set(names)
+    progressed = asyncio.Event()
 
     def seen(node: Object) -> None:
         if meta.name(node) in missing and _is_settled(node, plan):

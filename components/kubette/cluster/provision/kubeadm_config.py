@@ -8,7 +8,8 @@ from kubette.component_base import shipped_files
 from kubette.machines import spec
 
 CONFIG = "root/kubeadm-config.yaml"
-AUDIT_POLICY, AUDIT_LOGS = "etc/kubernetes/audit-policy.yaml", "var/log/kubernetes/audit"
+AUDIT_POLICY = "etc/kubernetes/audit-policy.yaml"
+AUDIT_LOGS = "var/log/kubernetes/audit"
 AUDIT_FLAGS = {
     "audit-log-maxage": "30",
     "audit-log-maxbackup": "2",
@@ -50,7 +51,8 @@ def join_configuration(cluster: spec.Cluster, machine: spec.Machine, token: str,
 def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> list[dict[str, Any]]:
     """InitConfiguration, ClusterConfiguration and KubeletConfiguration for the first control plane."""
     first = cluster.control_planes[0]
-    is_old, version = _is_old(cluster), _version(cluster)
+    is_old = _is_old(cluster)
+    version = _version(cluster)
     init: dict[str, Any] = {
         "apiVersion": version,
         "kind": "InitConfiguration",

@@ -45,7 +45,8 @@ def is_ready(node: dict[str, Any] | None, lease: dict[str, Any] | None, since: f
 
 async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes) -> list[str]:
     changed = asyncio.Event()
-    nodes, leases = _Mirror(changed.set), _Mirror(changed.set)
+    nodes = _Mirror(changed.set)
+    leases = _Mirror(changed.set)
 
     def waiting() -> list[str]:
         return [n for n, start in since.items() if not is_ready(nodes.objects.get(n), leases.objects.get(n), start)]

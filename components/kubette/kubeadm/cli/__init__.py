@@ -94,7 +94,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _failed(error: Exception) -> int:
     """Tell what went wrong; the exit code."""
-    failure, code = _innermost(error), 1
+    failure = _innermost(error)
+    code = 1
     if isinstance(failure, BrokenPipeError):
         # `kubeadm upgrade diff | head`: nobody reads on, and the interpreter must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
@@ -185,7 +186,8 @@ def _flags(node: "command_tree.Node") -> tuple[FlagSet, FlagSet]:
     """(the command's own flags, those of every command)."""
     from kubette.kubeadm.cli import command_line
 
-    own, everywhere = FlagSet(" ".join(node.path), positional=True), FlagSet("kubeadm")
+    own = FlagSet(" ".join(node.path), positional=True)
+    everywhere = FlagSet("kubeadm")
     command = _find(list(node.path[1:]))
     if node.runs and command is not None:
         module, function, _ = _COMMANDS[command]

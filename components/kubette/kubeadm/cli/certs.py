@@ -87,13 +87,15 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.stdx import go_yaml
 
     endpoint = config.Local("", "" if cluster.control_plane_endpoint else local_address.default()).endpoint(cluster)
-    name, server = options.client_name, f"https://{endpoint}"
+    name = options.client_name
+    server = f"https://{endpoint}"
     directory = Path(cluster.certificates_dir)
     if options.token:
         ca = pki.pem(pki.load_certificate(directory / "ca.crt"))
         document = kubeconfigs.with_token(server, cluster.cluster_name, name, ca, options.token)
     else:
-        authority, (key,) = pki.load_authority(directory, "ca"), pki.new_keys(1, cluster.key_algorithm)
+        authority = pki.load_authority(directory, "ca")
+        (key,) = pki.new_keys(1, cluster.key_algorithm)
         leaf = pki.Leaf("", "ca", name, tuple(options.org), client=True)
         certificate = pki.sign(leaf, key, authority, command_line.now(), datetime.timedelta(seconds=options.validity_period))
         document = kubeconfigs.with_certificate(

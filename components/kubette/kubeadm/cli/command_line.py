@@ -106,7 +106,8 @@ def own_release() -> Release:
 def chosen_version(text: str) -> str:
     """Which release --kubernetes-version means to this kubeadm. Raises ConfigError."""
     own = own_release()
-    chosen, newest = documents.resolve_version(text, own), documents.resolve_version(text)
+    chosen = documents.resolve_version(text, own)
+    newest = documents.resolve_version(text)
     if chosen != newest:
         log.line("I", f"remote version is much newer: {newest}; falling back to: stable-{own.line.removeprefix('v')}")
     return chosen
@@ -117,7 +118,8 @@ _TEMPLATES = ("go-template", "go-template-file", "template", "templatefile", "js
 
 def forms() -> tuple[str, ...]:
     """What -o may be. KYAML came with v1.34 for those who ask for it by KUBECTL_KYAML, with v1.35 for those who do not refuse it, with v1.37 for all."""
-    minor, wish = version.major_minor()[1], os.environ.get("KUBECTL_KYAML", "").lower()
+    minor = version.major_minor()[1]
+    wish = os.environ.get("KUBECTL_KYAML", "").lower()
     has_kyaml = minor >= 37 or (minor >= 35 and wish != "false") or (minor == 34 and wish == "true")
     return ("text", "json", "yaml", *(["kyaml"] if has_kyaml else []), *_TEMPLATES)
 

@@ -141,7 +141,8 @@ def _list(workflow: str, phases: Sequence[Phase[object]]) -> str:
 
 def find(root: Node, words: Sequence[str]) -> tuple[Node, list[str]]:
     """The command that the words begin with, and the rest."""
-    node, rest = root, list(words)
+    node = root
+    rest = list(words)
     while rest and rest[0] in node.children:
         node = node.children[rest.pop(0)]
     return node, rest
@@ -153,7 +154,8 @@ def resembles(typed: str, name: str) -> bool:
         return True
     costs = list(range(len(name) + 1))
     for i, letter in enumerate(typed.lower(), 1):
-        diagonal, costs[0] = costs[0], i
+        diagonal = costs[0]
+        costs[0] = i
         for j, other in enumerate(name, 1):
             diagonal, costs[j] = costs[j], min(costs[j] + 1, costs[j - 1] + 1, diagonal + (letter != other))
     return costs[-1] <= 2

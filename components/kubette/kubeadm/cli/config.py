@@ -29,7 +29,8 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
     options = command_line.parse(flag_set, words)
     if options.config:
         loaded = load(options.config)
-        cluster, init = loaded.cluster(command_line.own_release()), loaded.by_kind.get("InitConfiguration") or {}
+        cluster = loaded.cluster(command_line.own_release())
+        init = loaded.by_kind.get("InitConfiguration") or {}
         socket = (init.get("nodeRegistration") or {}).get("criSocket", "")
     else:
         cluster = Cluster(

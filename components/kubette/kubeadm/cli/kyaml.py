@@ -17,7 +17,8 @@ def dump(document: dict[str, Any]) -> str:
 
 
 def _node(value: Any, level: int) -> str:
-    inside, here = "  " * (level + 1), "  " * level
+    inside = "  " * (level + 1)
+    here = "  " * level
     match value:
         case dict() if value:
             return "{\n" + "".join(f"{inside}{name}: {_node(each, level + 1)},\n" for name, each in value.items()) + here + "}"

@@ -116,7 +116,8 @@ def table(found: Sequence[tokens.Token], now: datetime.datetime) -> str:
     for each in found:
         ttl = tables.short_duration((each.expires - now).total_seconds()) if each.expires else "<forever>"
         expires = each.expires.strftime("%Y-%m-%dT%H:%M:%SZ") if each.expires else "<never>"
-        usages, groups = (",".join(words) or "<none>" for words in (each.usages, each.groups))
+        usages = ",".join(each.usages) or "<none>"
+        groups = ",".join(each.groups) or "<none>"
         rows.append((each.token, f"{ttl:9}", expires, f"{usages:22}", f"{each.description or '<none>':56}", groups))
     first = [("TOKEN", "TTL", "EXPIRES", "USAGES", "DESCRIPTION", "EXTRA GROUPS"), *rows[:1]] if rows else []
     return "".join(f"{tables.render(lines)}\n" for lines in (first, *([row] for row in rows[1:])) if lines)

@@ -71,7 +71,8 @@ def _configure(options: Options, part: str) -> None:
     from kubette.kubeadm import timeouts
 
     options.timeouts = timeouts.seconds()
-    options.image_pull_policy, options.image_pull_serial = "IfNotPresent", True
+    options.image_pull_policy = "IfNotPresent"
+    options.image_pull_serial = True
     from kubette.kubeadm.cli import config as config_commands
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "UpgradeConfiguration")
@@ -216,7 +217,8 @@ def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[Non
 
     if not text:
         raise FlagError("missing one or more required arguments. Required arguments: [version]")
-    wanted, minor = str(_version(text)), version.major_minor()[1]
+    wanted = str(_version(text))
+    minor = version.major_minor()[1]
     chosen = upgrade.Options(_allowed(options), options.force, options.certificate_renewal, options.etcd_upgrade, _ignored(options))
 
     async def run() -> None:
@@ -240,7 +242,8 @@ def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[Non
 def _equip(context: "Context", options: Options) -> None:
     from kubette.kubeadm import patches
 
-    context.dry_run, context.timeouts = options.dry_run, options.timeouts
+    context.dry_run = options.dry_run
+    context.timeouts = options.timeouts
     context.local = replace(context.local, image_pull_policy=options.image_pull_policy, image_pull_serial=options.image_pull_serial)
     context.patches = patches.load(options.patches, say)
 

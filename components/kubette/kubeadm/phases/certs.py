@@ -26,7 +26,8 @@ STEMS = {
 
 def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(STEMS)) -> None:
     """Make what is missing of the chosen certificates and keys below the certificates directory."""
-    directory, say = context.pki, context.say
+    directory = context.pki
+    say = context.say
     say(f'[certs] Using certificateDir folder "{directory}"')
     leaves = {leaf.stem: leaf for leaf in pki.leaves(context.cluster, context.local)}
     skipped = {stem for stem in STEMS.values() if stem not in ("sa", *pki.AUTHORITIES, *leaves)}
@@ -53,7 +54,8 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
         elif stem not in missing:
             say(f"[certs] Using existing {stem} certificate and key on disk")
         else:
-            leaf, key = leaves[stem], next(keys)
+            leaf = leaves[stem]
+            key = next(keys)
             authority = pki.load_authority(directory, leaf.authority)
             say(f'[certs] Generating "{stem}" certificate and key')
             pki.write_pair(directory, stem, pki.sign(leaf, key, authority, now, leaf_validity), key)

@@ -24,7 +24,8 @@ class PhaseError(Exception):
     def __init__(self, phase: str, reason: str, findings: str = "", named: bool = True) -> None:
         prefix = f"error execution phase {phase}: " if named else ""
         super().__init__(f"{prefix}{findings or reason}")
-        self.phase, self.findings = phase, findings
+        self.phase = phase
+        self.findings = findings
         self.short = f"{prefix}{reason}"
 
 

@@ -20,7 +20,9 @@ async def problems(cluster: Cluster) -> AsyncIterator[str]:
     if not cluster.etcd_external:
         return
     log.line("I", "validating the external etcd version", level=1)
-    ca, cert, key = (str(cluster.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile"))
+    ca = str(cluster.etcd_external.get("caFile") or "")
+    cert = str(cluster.etcd_external.get("certFile") or "")
+    key = str(cluster.etcd_external.get("keyFile") or "")
     pair = f"certificate and key pair {cert}, {key}"
     for path, what in ((ca, f"server certificate {ca}"), (cert, pair), (key, pair)):
         if path and not Path(path).exists():

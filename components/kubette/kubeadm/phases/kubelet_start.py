@@ -10,7 +10,8 @@ from kubette.kubeadm.phases import kubeconfig
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.stdx import files, go_yaml
 
-FLAGS, INSTANCE = "kubeadm-flags.env", "instance-config.yaml"
+FLAGS = "kubeadm-flags.env"
+INSTANCE = "instance-config.yaml"
 _SYSTEMCTL_TIMEOUT_S = 30.0
 
 
@@ -60,7 +61,8 @@ async def move_to_its_server(context: Context) -> None:
     """The kubelet of a machine that has become a control plane, or one of a release that has this, leaves the cluster's endpoint for the API server beside it."""
     path = context.kubernetes_dir / "kubelet.conf"
     document = go_yaml.load(path.read_bytes())
-    found, wanted = document["clusters"][0]["cluster"], kubeconfig.server_of(context, path.name)
+    found = document["clusters"][0]["cluster"]
+    wanted = kubeconfig.server_of(context, path.name)
     if found["server"] != wanted and found["server"] == f"https://{context.local.endpoint(context.cluster)}":
         found["server"] = wanted
         write_yaml(path, document)

@@ -14,7 +14,9 @@ from kubette.kubeadm import config, container_runtime
 from kubette.kubeadm.phases import external_etcd
 from kubette.kubeadm.phases.context import Context, PhaseError
 
-_SCHEDULER_PORT, _CONTROLLER_MANAGER_PORT, _KUBELET_PORT = 10259, 10257, 10250
+_SCHEDULER_PORT = 10259
+_CONTROLLER_MANAGER_PORT = 10257
+_KUBELET_PORT = 10250
 _ETCD_PORTS = (2379, 2380)
 _KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
 _IP_FORWARD = "/proc/sys/net/ipv4/ip_forward"
@@ -77,7 +79,8 @@ def _forwarding() -> Iterator[tuple[str, str]]:
 def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
     """The skew between this machine's kubelet and the control plane it is for."""
     log.line("I", "validating kubelet version", level=1)
-    kubelet, control_plane = releases.parse(version.installed("kubelet")), releases.parse(context.cluster.kubernetes_version)
+    kubelet = releases.parse(version.installed("kubelet"))
+    control_plane = releases.parse(context.cluster.kubernetes_version)
     if kubelet < releases.oldest_kubelet(control_plane):
         yield "KubeletVersion", f'Kubelet version "{str(kubelet)[1:]}" is lower than kubeadm can support. Please upgrade kubelet'
     if releases.is_newer_line(kubelet, control_plane):
@@ -90,7 +93,8 @@ def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
 
 def _kubernetes_version(context: Context) -> Iterator[str]:
     """A warning: upstream lets an older kubeadm try."""
-    wanted, own = releases.parse(context.cluster.kubernetes_version), releases.parse(version.git_version())
+    wanted = releases.parse(context.cluster.kubernetes_version)
+    own = releases.parse(version.git_version())
     if wanted.minor > own.minor:
         yield (
             "Kubernetes version is greater than kubeadm version. Please consider to upgrade kubeadm. "

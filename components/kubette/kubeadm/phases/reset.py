@@ -45,7 +45,8 @@ async def _preflight(reset: Reset, _: Sequence[str]) -> None:
 
 
 async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
-    say, manifest = reset.say, Path(config.MANIFESTS_DIR) / "etcd.yaml"
+    say = reset.say
+    manifest = Path(config.MANIFESTS_DIR) / "etcd.yaml"
     try:
         data = static_pods.etcd_data_path() if manifest.exists() else Path(config.ETCD_DATA_DIR)
     except PhaseError:

@@ -94,10 +94,12 @@ def _cri_socket() -> str:
 
 async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None]) -> Context:
     """This machine as it is set up, with the cluster's own configuration of kubelets and proxies. Raises ConfigError, PhaseError."""
-    address, port = "", config.API_PORT
+    address = ""
+    port = config.API_PORT
     if is_control_plane():
         flags = static_pods.flags_of("kube-apiserver")
-        address, port = flags["advertise-address"], int(flags.get("secure-port", config.API_PORT))
+        address = flags["advertise-address"]
+        port = int(flags.get("secure-port", config.API_PORT))
     context = Context(cluster, Local(_node_name(), address, port, _cri_socket()), say, control_plane=is_control_plane())
     found = await client.get(resources.CONFIGMAPS, "kube-system", "kubelet-config")
     context.kubelet_configuration = go_yaml.load(found["data"]["kubelet"])
@@ -109,7 +111,9 @@ async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None
 
 async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     """Raises PhaseError and ConfigError for what speaks against the upgrade."""
-    say, options, cluster = upgrade.say, upgrade.options, upgrade.context.cluster
+    say = upgrade.say
+    options = upgrade.options
+    cluster = upgrade.context.cluster
     if upgrade.words.phased:
         say("[upgrade/preflight] Running preflight checks")
     if not upgrade.context.control_plane:
@@ -157,7 +161,9 @@ async def check_cluster(client: Client, cluster: Cluster, ignored: frozenset[str
 
 
 async def _pull_images(upgrade: Upgrade) -> None:
-    say, cluster, prefix = upgrade.say, upgrade.context.cluster, upgrade.words.pull_prefix
+    say = upgrade.say
+    cluster = upgrade.context.cluster
+    prefix = upgrade.words.pull_prefix
     if upgrade.context.dry_run:
         say(f"[{prefix}] Would pull the required images (like 'kubeadm config images pull')")
         return
@@ -170,7 +176,8 @@ async def _pull_images(upgrade: Upgrade) -> None:
 
 
 async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
-    say, context = upgrade.say, upgrade.context
+    say = upgrade.say
+    context = upgrade.context
     if not context.control_plane:
         say(
             "[upgrade/control-plane] Skipping phase. Not a control plane node."
@@ -204,7 +211,8 @@ async def _upload_config(upgrade: Upgrade, chosen: Sequence[str]) -> None:
 
 async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
     """Write this machine's config.yaml anew; the old one is kept."""
-    context, path = upgrade.context, Path(config.KUBELET_DIR) / "config.yaml"
+    context = upgrade.context
+    path = Path(config.KUBELET_DIR) / "config.yaml"
     if context.dry_run:
         dry_run.show_files([(path, go_yaml.dump(context.machines_kubelet_document()))], context.say)
         return

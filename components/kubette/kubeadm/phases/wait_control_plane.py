@@ -51,7 +51,8 @@ def health_url(component: str, command: Sequence[str]) -> str:
 
 async def _until_healthy(context: Context, prefix: str, name: str, url: str, limit_s: float, unhealthy: Callable[[str, int], str]) -> str:
     """Nothing, or why it is not; `unhealthy` has the words for an error or a status."""
-    started, reason = time.monotonic(), ""
+    started = time.monotonic()
+    reason = ""
     deadline = patience.Deadline(limit_s)
     server, _, path = url.rpartition("/")
     # The certificate is not verified, as upstream does not: this asks for health, it sends no secret.
@@ -79,7 +80,8 @@ async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> N
     if not wanted["healthzPort"]:
         context.say("[kubelet-check] Skipping the kubelet health check because the healthz port is set to 0")
         return
-    url, limit_s = f"http://{wanted['healthzBindAddress']}:{wanted['healthzPort']}/healthz", context.timeouts["kubeletHealthCheck"]
+    url = f"http://{wanted['healthzBindAddress']}:{wanted['healthzPort']}/healthz"
+    limit_s = context.timeouts["kubeletHealthCheck"]
     context.say(f"[kubelet-check] Waiting for a healthy kubelet at {url}. This can take up to {timeouts.text(limit_s)}")
 
     def unhealthy(error: str, status: int) -> str:

@@ -29,7 +29,11 @@ class Phase(Generic[C]):
 
 def names(phases: Sequence[Phase[Any]]) -> list[str]:
     """Every name that --skip-phases knows: `certs`, `certs/ca`, …"""
-    return [name for phase in phases for name in (phase.name, *(f"{phase.name}/{child}" for child in phase.children))]
+    found = []
+    for phase in phases:
+        found.append(phase.name)
+        found += [f"{phase.name}/{child}" for child in phase.children]
+    return found
 
 
 async def run(phases: Sequence[Phase[C]], context: C, skipped: Sequence[str] = ()) -> None:

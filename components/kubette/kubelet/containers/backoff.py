@@ -20,7 +20,8 @@ class KeyedBackoff:
     """Delays by key. `event_at` is when the failure happened, `now` the present; both of one clock."""
 
     def __init__(self, initial_s: float = INITIAL_S, max_s: float = MAX_S) -> None:
-        self._initial_s, self._max_s = initial_s, max_s
+        self._initial_s = initial_s
+        self._max_s = max_s
         self._entries: dict[str, _Entry] = {}
 
     def delay_s(self, key: str) -> float:

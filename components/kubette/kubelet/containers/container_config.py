@@ -166,7 +166,8 @@ def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
         ipc=api_pb2.NODE if spec.get("hostIPC") else api_pb2.POD,
     )
     if target_id:
-        options.pid, options.target_id = api_pb2.TARGET, target_id
+        options.pid = api_pb2.TARGET
+        options.target_id = target_id
     return options
 
 
@@ -297,10 +298,8 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
     """CPU shares from requests, quota and memory limit from limits."""
     resources = container.get("resources") or {}
     # A container without a limit of its own may use all that the pod may.
-    requests, limits = (
-        resources.get("requests") or {},
-        {**((pod["spec"].get("resources") or {}).get("limits") or {}), **(resources.get("limits") or {})},
-    )
+    requests = resources.get("requests") or {}
+    limits = {**((pod["spec"].get("resources") or {}).get("limits") or {}), **(resources.get("limits") or {})}
     cpu_limit = quantity.parse(limits.get("cpu", "0")).milli_value
     cpu_request = quantity.parse(requests.get("cpu", "0")).milli_value
     if "cpu" not in requests:

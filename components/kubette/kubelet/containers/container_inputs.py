@@ -36,7 +36,10 @@ class ContainerInputs:
         recorder: EventRecorder,
         node: NodeState,
     ) -> None:
-        self._config, self._objects, self._services, self._recorder = config, objects, services, recorder
+        self._config = config
+        self._objects = objects
+        self._services = services
+        self._recorder = recorder
         self._node = node
         self.volume_paths: dict[str, dict[str, Path]] = {}
 
@@ -61,7 +64,8 @@ class ContainerInputs:
                 await self._wait_services()
             links = pod["spec"].get("enableServiceLinks", True)
             services = environment.service_variables(self._services.list(), pod_spec.namespace(pod), bool(links))
-        uid, namespace = pod_spec.uid(pod), pod_spec.namespace(pod)
+        uid = pod_spec.uid(pod)
+        namespace = pod_spec.namespace(pod)
         wanted = sorted(environment.needed_objects(container))
         objects = {(kind, name): await self._objects.get(uid, kind, namespace, name) for kind, name in wanted}
         for volume, path in environment.needed_files(container):

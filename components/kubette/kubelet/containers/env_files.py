@@ -15,7 +15,8 @@ class EnvFileError(ValueError):
 def parse(text: str) -> dict[str, str]:
     """Name -> value; the last one counts. Raises EnvFileError."""
     found: dict[str, str] = {}
-    text, at = text.replace("\r\n", "\n"), 0
+    text = text.replace("\r\n", "\n")
+    at = 0
     while at < len(text):
         matched = _LINE.match(text, at)
         if matched is None:

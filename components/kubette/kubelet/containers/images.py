@@ -47,7 +47,11 @@ class ImageManager:
         limit: TokenBucket,
         secret: Callable[[pod_spec.Pod, str], Awaitable[dict[str, Any] | None]],
     ) -> None:
-        self._cri, self._recorder, self._clock, self._release, self._secret = cri, recorder, clock, release, secret
+        self._cri = cri
+        self._recorder = recorder
+        self._clock = clock
+        self._release = release
+        self._secret = secret
         self._backoff = KeyedBackoff()
         self._errors: dict[str, str] = {}
         self._limit = limit
@@ -55,7 +59,8 @@ class ImageManager:
 
     async def ensure(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> ImageInfo:
         """The image, pulled if its policy asks for it. Raises StartError."""
-        wanted, name = container["image"], container["name"]
+        wanted = container["image"]
+        name = container["name"]
         try:
             reference.parse(wanted)
         except reference.InvalidReference as error:
@@ -81,7 +86,8 @@ class ImageManager:
         return _info(image, ref) if image is not None else ImageInfo(ref, None, "")
 
     async def _pull(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> str:
-        wanted, name = container["image"], container["name"]
+        wanted = container["image"]
+        name = container["name"]
         key = f"{pod_spec.uid(pod)}_{wanted}"
         remaining_s = self._backoff.remaining_since_update_s(key, self._clock.monotonic() + cluster_time.lead_s())
         if remaining_s > 0:

@@ -24,7 +24,9 @@ class ObjectCache:
     """`changed(uid)` is called for every pod that uses an object that changed."""
 
     def __init__(self, client: Client | None, scope: Scope, changed: Callable[[str], None]) -> None:
-        self._client, self._scope, self._changed = client, scope, changed
+        self._client = client
+        self._scope = scope
+        self._changed = changed
         self._informers: dict[Key, tuple[Informer, asyncio.Task[Any]]] = {}
         self._users: dict[Key, set[str]] = {}
 

@@ -25,7 +25,10 @@ class PodGroups:
     """Does nothing on a machine without controllers, or without cgroupsPerQOS."""
 
     def __init__(self, tree: control_groups.Tree, node: container_config.NodeFacts, pids_max: int, measures: Measures) -> None:
-        self._tree, self._node, self._pids_max, self._measures = tree, node, max(pids_max, 0), measures
+        self._tree = tree
+        self._node = node
+        self._pids_max = max(pids_max, 0)
+        self._measures = measures
         self._is_used = bool(tree.controllers and node.cgroup_driver)
         self._made: dict[str, control_groups.Limits] = {}
         self._class_members: dict[str, dict[str, int]] = {}  # Requested millicores, by the class's cgroup and then by pod.

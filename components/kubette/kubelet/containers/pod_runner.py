@@ -72,9 +72,17 @@ class PodRunner:
         uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
         sandbox_ready: Callable[[pod_spec.Pod], None] = lambda pod: None,
     ) -> None:
-        self._cri, self._images, self._recorder, self._clock, self._release = cri, images, recorder, clock, release
-        self.node, self._backoff = node, backoff
-        self._dns_of, self._environment_of, self._mounts_of, self._handler_of = dns_of, environment_of, mounts_of, handler_of
+        self._cri = cri
+        self._images = images
+        self._recorder = recorder
+        self._clock = clock
+        self._release = release
+        self.node = node
+        self._backoff = backoff
+        self._dns_of = dns_of
+        self._environment_of = environment_of
+        self._mounts_of = mounts_of
+        self._handler_of = handler_of
         self._uninterrupted = uninterrupted
         self._sandbox_ready = sandbox_ready
         self._measures = cri.measures or Measures(Registry(), clock.monotonic)

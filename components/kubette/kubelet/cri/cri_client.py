@@ -30,7 +30,8 @@ class CriError(Exception):
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(f"rpc error: code = {code} desc = {message}")
-        self.code, self.message = code, message
+        self.code = code
+        self.message = message
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +88,8 @@ class CriClient:
         await self._channel.close()
 
     async def _call(self, method: Any, request: Any, timeout_s: float = 0) -> Any:
-        began, failed = SYSTEM_CLOCK.monotonic(), True
+        began = SYSTEM_CLOCK.monotonic()
+        failed = True
         try:
             answer = await method(request, timeout=timeout_s or self._timeout_s)
             failed = False
@@ -352,7 +354,8 @@ def _signal_name(number: Any) -> str:
 
 
 TERMINATION_MESSAGE_BYTES_MAX = 4096
-FALLBACK_BYTES_MAX, FALLBACK_LINES_MAX = 2048, 80
+FALLBACK_BYTES_MAX = 2048
+FALLBACK_LINES_MAX = 80
 
 
 def termination_message(status: api_pb2.ContainerStatus, annotations: dict[str, str]) -> str:

@@ -37,7 +37,8 @@ def tail_offset(read: "bytes", lines: int) -> int:
     """Where in `read` (whole lines) the last `lines` full records begin; partial records belong to the record they precede."""
     if lines <= 0:
         return len(read)
-    position, seen = len(read), 0
+    position = len(read)
+    seen = 0
     while position > 0:
         start = read.rfind(b"\n", 0, position - 1) + 1
         line = parse(read[start : position - 1] if read[position - 1 : position] == b"\n" else read[start:position])

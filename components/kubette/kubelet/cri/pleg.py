@@ -24,7 +24,10 @@ class Pleg:
     """`changed(uid)` is called for every pod that may have changed."""
 
     def __init__(self, cri: CriClient, clock: Clock, changed: Callable[[str], None], measures: Measures | None = None) -> None:
-        self._cri, self._clock, self._changed, self._measures = cri, clock, changed, measures
+        self._cri = cri
+        self._clock = clock
+        self._changed = changed
+        self._measures = measures
         self._seen: dict[str, tuple[tuple[str, int], ...]] = {}
         self._relisted_at: float | None = None
         self._streaming = False
@@ -48,7 +51,8 @@ class Pleg:
         for container in containers:
             seen.setdefault(container.labels.get(POD_UID_LABEL, ""), []).append((container.id, container.state))
         present = {uid: tuple(sorted(items)) for uid, items in seen.items() if uid}
-        before, self._seen = self._seen, present
+        before = self._seen
+        self._seen = present
         self._relisted_at = self._clock.monotonic()
         if self._measures is not None:
             self._measures.relisted(began)

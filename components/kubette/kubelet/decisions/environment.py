@@ -53,7 +53,8 @@ def service_variables(services: list[Object], namespace: str, enable_service_lin
     variables: dict[str, str] = {}
     chosen: dict[str, Object] = {}
     for service in services:
-        name, space = service["metadata"]["name"], service["metadata"].get("namespace", "default")
+        name = service["metadata"]["name"]
+        space = service["metadata"].get("namespace", "default")
         if not _has_cluster_ip(service):
             continue
         if space == "default" and name == "kubernetes":
@@ -192,7 +193,9 @@ def _value_from(
 
 def field_value(pod: Object, path: str) -> str:
     """A downward API field of the pod (fieldpath.ExtractFieldPathAsString, and what only the kubelet knows)."""
-    metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
+    metadata = pod["metadata"]
+    spec = pod["spec"]
+    status = pod.get("status") or {}
     if subscript := re.fullmatch(r"metadata\.(annotations|labels)\['(.+)'\]", path):
         return str((metadata.get(subscript[1]) or {}).get(subscript[2], ""))
     if path in ("metadata.annotations", "metadata.labels"):
@@ -228,7 +231,8 @@ def resource_value(pod: Object, container: Object, reference: Object, allocatabl
     if group == "limits" and not quantity.parse(text or "0"):
         of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
         text = of_pod.get(resource) or allocatable.get(resource)
-    value, divisor = quantity.parse(text or "0"), quantity.parse(reference.get("divisor") or "1")
+    value = quantity.parse(text or "0")
+    divisor = quantity.parse(reference.get("divisor") or "1")
     if not divisor:
         divisor = quantity.parse("1")
     if resource == "cpu":

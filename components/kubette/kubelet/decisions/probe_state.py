@@ -52,7 +52,8 @@ class ProbeState:
         if outcome is self.last:
             self.run += 1
         else:
-            self.last, self.run = outcome, 1
+            self.last = outcome
+            self.run = 1
         threshold = self.success_threshold if outcome is Result.SUCCESS else self.failure_threshold
         if self.run < threshold:
             return False
@@ -60,7 +61,8 @@ class ProbeState:
         self.result = outcome
         if self.kind in (Kind.LIVENESS, Kind.STARTUP) and outcome is Result.FAILURE:
             # The container is about to be killed: probing on would count failures of the next one.
-            self.on_hold, self.run = True, 0
+            self.on_hold = True
+            self.run = 0
         return changed
 
     def due(self, running_s: float, spec: dict[str, Any]) -> bool:

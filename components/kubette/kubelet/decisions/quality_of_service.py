@@ -6,7 +6,9 @@ from kubette.api.qos import BEST_EFFORT, GUARANTEED, qos_class
 from kubette.apimachinery import quantity
 from kubette.kubelet.pods import pod_spec
 
-SHARES_MIN, SHARES_MAX, SHARES_PER_CPU = 2, 262_144, 1024
+SHARES_MIN = 2
+SHARES_MAX = 262_144
+SHARES_PER_CPU = 1024
 QUOTA_US_MIN = 1000
 
 

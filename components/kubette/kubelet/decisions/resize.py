@@ -17,7 +17,8 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 
 RESIZABLE = ("cpu", "memory")
-PENDING, IN_PROGRESS = "PodResizePending", "PodResizeInProgress"
+PENDING = "PodResizePending"
+IN_PROGRESS = "PodResizeInProgress"
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,6 +237,7 @@ def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
 def _changed(old: Object, new: Object) -> set[str]:
     found = set()
     for side in ("requests", "limits"):
-        before, after = _amounts(old, side), _amounts(new, side)
+        before = _amounts(old, side)
+        after = _amounts(new, side)
         found |= {name for name in before.keys() | after.keys() if before.get(name) != after.get(name)}
     return found

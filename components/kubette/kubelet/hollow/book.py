@@ -48,11 +48,13 @@ class Book:
             self._resume(pod, shown)
 
     def _resume(self, pod: Pod, shown: Object) -> None:
-        running, spec = shown["state"].get("running"), pod_spec.find_container(pod, shown["name"])
+        running = shown["state"].get("running")
+        spec = pod_spec.find_container(pod, shown["name"])
         last = running or shown["state"].get("terminated") or (shown.get("lastState") or {}).get("terminated")
         if not last or spec is None:
             return
-        started_at, finished_at = (timestamps.parse_time(last[field]) if last.get(field) else 0.0 for field in ("startedAt", "finishedAt"))
+        started_at = timestamps.parse_time(last["startedAt"]) if last.get("startedAt") else 0.0
+        finished_at = timestamps.parse_time(last["finishedAt"]) if last.get("finishedAt") else 0.0
         self._set_sandbox(pod, is_ready=True)
         container = self._add({**spec, "image": shown["image"]}, shown["restartCount"], started_at)
         if not running:
@@ -63,14 +65,17 @@ class Book:
 
     def sync(self, pod: Pod, settings: Object, inputs: Inputs) -> Object:
         """Let all happen that is due at `inputs.now`; answers the pod's status."""
-        self._now, self.due, self.events = inputs.now, math.inf, []
+        self._now = inputs.now
+        self.due = math.inf
+        self.events = []
         is_late = self._has_come(self._since + pod["spec"].get("activeDeadlineSeconds", math.inf))
         if is_late or pod_spec.is_deleted(pod):
             is_over = self._stop(pod, settings.get("stop-delay", 0))
         else:
             is_started = self._runtime.sandboxes or self._has_come(self._since + settings.get("start-delay", 0))
             is_over = bool(is_started) and self._run(pod, settings, inputs.release)
-        ready, started = ({one: result is Result.SUCCESS for one, result in self._results(kind).items()} for kind in (Kind.READINESS, Kind.STARTUP))
+        ready = {one: result is Result.SUCCESS for one, result in self._results(Kind.READINESS).items()}
+        started = {one: result is Result.SUCCESS for one, result in self._results(Kind.STARTUP).items()}
         reason = _PAST_DEADLINE if is_late else None
         inputs = dataclasses.replace(inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason)
         return pod_status.compute_status(pod, self._runtime, inputs)
@@ -98,17 +103,20 @@ class Book:
             elif actions.kill_pod:
                 return self._stop(pod, 0)
             elif actions.restart_all and not self._backs_off(pod, actions.restart_all):
-                self._runtime, self._probes = dataclasses.replace(before, containers=()), {}
+                self._runtime = dataclasses.replace(before, containers=())
+                self._probes = {}
             for name in (*actions.start_ephemeral, *actions.start_init, *actions.start):
                 self._start(pod, name, settings, release)
         return False
 
     def _live(self, pod: Pod, container: Container, settings: Object) -> None:
         spec = pod_spec.find_container(pod, container.name) or {}
-        lasts_s, exit_code = math.inf, 0
+        lasts_s = math.inf
+        exit_code = 0
         if spec in pod_spec.containers(pod):
             ends_by_itself = "exit-code" in settings or (meta.controller_of(pod) or {}).get("kind") == "Job"
-            lasts_s, exit_code = settings.get("run-for", JOB_RUNS_S if ends_by_itself else math.inf), settings.get("exit-code", 0)
+            lasts_s = settings.get("run-for", JOB_RUNS_S if ends_by_itself else math.inf)
+            exit_code = settings.get("exit-code", 0)
         elif spec in pod_spec.init_containers(pod) and not pod_spec.is_sidecar(spec):
             lasts_s = settings.get("init-for", 0)
         if self._has_come(container.started_at + lasts_s):
@@ -167,7 +175,8 @@ class Book:
 
     def _stop(self, pod: Pod, delay_s: float) -> bool:
         """Answers whether all has ended."""
-        running, grace_s = self._runtime.running(), pod_spec.grace_period_s(pod)
+        running = self._runtime.running()
+        grace_s = pod_spec.grace_period_s(pod)
         if self._stopping_since is None:
             self._stopping_since = self._now
             self.events += [Event("Normal", "Killing", f"Stopping container {one.name}", one.name) for one in running]
@@ -183,7 +192,9 @@ class Book:
         self._runtime = dataclasses.replace(self._runtime, sandboxes=(sandbox,))
 
     def _add(self, spec: Object, attempt: int, at: float) -> Container:
-        name, image, uid = spec["name"], spec["image"], self._runtime.uid
+        name = spec["name"]
+        image = spec["image"]
+        uid = self._runtime.uid
         container = Container(
             _digest(f"{uid}/{name}/{attempt}"),
             name,

@@ -39,7 +39,10 @@ class Nodes:
     """`resumed(name)` is called when a node can see to its pods, at last or again."""
 
     def __init__(self, client: Client, informer: Informer, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
-        self.informer, self._plan, self._common, self._clock = informer, plan, common, clock
+        self.informer = informer
+        self._plan = plan
+        self._common = common
+        self._clock = clock
         self.resumed: Callable[[str], None] = lambda _: None
         self._status = Controller("node status", self._report, [informer], 16, RETRIES)
         self._leases = Controller("node lease", self._renew, [informer], 32, RETRIES)
@@ -85,7 +88,8 @@ class Nodes:
         behaviour = self._plan.of_node(shown, now)
         for mistake in set(behaviour.mistakes) - set(node.mistakes):
             node.recorder.node(WARNING, "InvalidAnnotation", mistake)
-        state, before = behaviour.settings.get("state"), (node.is_unreachable, node.pod_cidr)
+        state = behaviour.settings.get("state")
+        before = (node.is_unreachable, node.pod_cidr)
         node.is_unreachable, node.pod_cidr, node.mistakes = state == hollow_nodes.UNREACHABLE, shown["spec"].get("podCIDR", ""), behaviour.mistakes
         if not node.is_unreachable:
             if before != (False, node.pod_cidr):

@@ -40,7 +40,12 @@ class _Entry:
 
 class Pods:
     def __init__(self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock) -> None:
-        self._client, self._informer, self._nodes, self._plan, self._common, self._clock = client, informer, nodes, plan, common, clock
+        self._client = client
+        self._informer = informer
+        self._nodes = nodes
+        self._plan = plan
+        self._common = common
+        self._clock = clock
         self._entries: dict[str, _Entry] = {}
         self.controller = Controller("pods", self._reconcile, [informer, nodes.informer], WRITES_MAX, RETRIES, on_cluster_time=True)
         informer.store.add_index("node", by_node)
@@ -49,7 +54,8 @@ class Pods:
 
     def find(self, key: str) -> tuple[Pod, Book, Object] | None:
         """The pod, its book and its settings."""
-        pod, entry = self._informer.get(key), self._entries.get(key)
+        pod = self._informer.get(key)
+        entry = self._entries.get(key)
         return (pod, entry.book, self._plan.of_pod(pod, self._clock.wall()).settings) if pod and entry else None
 
     def _added(self, pod: Pod) -> None:
@@ -65,11 +71,13 @@ class Pods:
             self.controller.enqueue(pod)
 
     async def _reconcile(self, key: str) -> Result | None:
-        pod, entry = self._informer.get(key), self._entries.get(key)
+        pod = self._informer.get(key)
+        entry = self._entries.get(key)
         if pod is None or entry is None or (node := self._nodes.by_name[pod["spec"]["nodeName"]]).is_unreachable or not node.pod_cidr:
             return None
         if meta.resource_version(pod) != entry.written or entry.due <= self._clock.wall():
-            entry.written, entry.due = "", math.inf
+            entry.written = ""
+            entry.due = math.inf
             status = pod["status"] if pod_spec.is_finished(pod["status"]) else self._status(pod, entry, node)
             self._nodes.send_events(node.facts.node_name)
             try:
@@ -80,7 +88,9 @@ class Pods:
         return Result(max(0.0, entry.due - self._clock.wall())) if entry.due < math.inf else None
 
     async def _write(self, pod: Pod, entry: _Entry, status: Object) -> None:
-        namespace, name, uid = meta.namespace(pod), meta.name(pod), meta.uid(pod)
+        namespace = meta.namespace(pod)
+        name = meta.name(pod)
+        uid = meta.uid(pod)
         if patch := status_patch.status_patch(pod["status"], status):
             stored = await self._client.patch(
                 resources.PODS, namespace, name, {"metadata": {"uid": uid}, "status": patch}, PatchType.STRATEGIC, "status"
@@ -91,7 +101,8 @@ class Pods:
             await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
 
     def _status(self, pod: Pod, entry: _Entry, node: HollowNode) -> Object:
-        now, book = self._clock.wall(), entry.book
+        now = self._clock.wall()
+        book = entry.book
         if not pod_spec.is_deleted(pod) and (refusal := self._refusal(pod, entry, node, now)):
             return refusal
         behaviour = self._plan.of_pod(pod, now)
@@ -101,7 +112,8 @@ class Pods:
             node.recorder.pod(pod, WARNING, "InvalidAnnotation", mistake)
         while book.events:
             node.recorder.pod(pod, *book.events.pop(0))
-        entry.due, entry.mistakes = min(book.due, behaviour.until), behaviour.mistakes
+        entry.due = min(book.due, behaviour.until)
+        entry.mistakes = behaviour.mistakes
         return status
 
     def _refusal(self, pod: Pod, entry: _Entry, node: HollowNode, now: float) -> Object | None:
@@ -117,7 +129,8 @@ class Pods:
             inputs = Inputs(now, node.facts.release, self._common.features["PodObservedGenerationTracking"])
             return pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
         entry.is_admitted = True
-        taken, network = {self._entries[meta.key(one)].book.ip for one in active}, ipaddress.ip_network(node.pod_cidr, strict=False)
+        taken = {self._entries[meta.key(one)].book.ip for one in active}
+        network = ipaddress.ip_network(node.pod_cidr, strict=False)
         free = (ip for number in range(2, network.num_addresses - 1) if (ip := str(network[number])) not in taken)
         entry.book.ip = node.facts.addresses[0] if pod_spec.host_network(pod) else next(free, "")
         if entry.book.ip:

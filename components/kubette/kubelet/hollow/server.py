@@ -57,6 +57,10 @@ async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
         stamp = f"{timestamps.format_micro_time(container.started_at)} " if options.timestamps else ""
         first = 0 if options.tail is None else max(0, len(lines) - options.tail)
         await response.write("".join(f"{stamp}{line}\n" for line in lines[first:]).encode()[: options.limit_bytes])
-    while options.follow and (found := pods.find(key)) and (container := found[1].container(container_id)) and not container.finished_at:  # noqa: ASYNC110
+    while options.follow:
+        found = pods.find(key)
+        container = found[1].container(container_id) if found else None
+        if not container or container.finished_at:
+            break
         await asyncio.sleep(log_reader.CHECK_S)
     return response

@@ -66,7 +66,8 @@ def usage() -> Usage:
 
 def read(root_dir: str) -> Machine:
     """The machine at this moment."""
-    memory, disk = memory_info(), os.statvfs(root_dir)
+    memory = memory_info()
+    disk = os.statvfs(root_dir)
     uname = platform.uname()
     machine_id = _read("/etc/machine-id")
     release = dict(line.partition("=")[::2] for line in _read("/etc/os-release").splitlines() if "=" in line)
@@ -88,7 +89,8 @@ def read(root_dir: str) -> Machine:
 
 def signals(root_dir: str) -> dict[str, Signal]:
     """What eviction looks at."""
-    memory, disk = memory_info(), os.statvfs(root_dir)
+    memory = memory_info()
+    disk = os.statvfs(root_dir)
     nodefs = Signal(disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize)
     found = {
         "memory.available": Signal(memory.get("MemAvailable", 0), memory.get("MemTotal", 0)),
@@ -97,7 +99,8 @@ def signals(root_dir: str) -> dict[str, Signal]:
     }
     if disk.f_files:
         found["nodefs.inodesFree"] = found["imagefs.inodesFree"] = Signal(disk.f_favail, disk.f_files)
-    threads, most = _read("/proc/loadavg").split()[3:4], _read("/proc/sys/kernel/pid_max")
+    threads = _read("/proc/loadavg").split()[3:4]
+    most = _read("/proc/sys/kernel/pid_max")
     if threads and most:
         found["pid.available"] = Signal(int(most) - int(threads[0].partition("/")[2]), int(most))
     return found

@@ -41,8 +41,14 @@ class NodeAgent:
         pleg_error: Callable[[], str],
         network_ready: Callable[[], None],
     ) -> None:
-        self._config, self._client, self._cri, self._recorder, self._clock, self._state = config, client, cri, recorder, clock, state
-        self._pleg_error, self._network_ready = pleg_error, network_ready
+        self._config = config
+        self._client = client
+        self._cri = cri
+        self._recorder = recorder
+        self._clock = clock
+        self._state = state
+        self._pleg_error = pleg_error
+        self._network_ready = network_ready
         if state.informer is not None:
             state.informer.on_change(self._observed)
         self.runtime_version = ""

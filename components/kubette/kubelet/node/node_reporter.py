@@ -26,7 +26,10 @@ REGISTER_RETRY_S_MAX = 7.0
 
 class NodeReporter:
     def __init__(self, config: Config, client: Client, recorder: EventRecorder, clock: Clock) -> None:
-        self._config, self._client, self._recorder, self._clock = config, client, recorder, clock
+        self._config = config
+        self._client = client
+        self._recorder = recorder
+        self._clock = clock
         self.lease_period_s = config.lease_duration_s * 0.25
         self._reported_at = float("-inf")
         self._told: dict[str, str] = {}
@@ -107,11 +110,13 @@ class NodeReporter:
 
     async def renew_lease(self) -> None:
         """Raises what the client raises; the lease is then read anew."""
-        lease, self._lease = self._lease, None
+        lease = self._lease
+        self._lease = None
         self._lease = await self._renew(lease)
 
     async def _renew(self, lease: Object | None) -> Object:
-        name, stamp = self._config.node_name, timestamps.format_micro_time(self._clock.wall())
+        name = self._config.node_name
+        stamp = timestamps.format_micro_time(self._clock.wall())
         if lease is None:
             try:
                 lease = await self._client.get(resources.LEASES, LEASE_NAMESPACE, name)

@@ -71,7 +71,8 @@ def allocatable(machine: Machine, max_pods: int, reserved: Iterable[Mapping[str,
     """Capacity less what is reserved for the system and the room that eviction keeps free."""
     total = capacity(machine, max_pods)
     cpu = quantity.parse(total["cpu"]).milli_value
-    memory, disk = machine.memory_bytes, machine.disk_bytes
+    memory = machine.memory_bytes
+    disk = machine.disk_bytes
     for share in reserved:
         cpu -= quantity.parse(share.get("cpu", "0")).milli_value
         memory -= quantity.parse(share.get("memory", "0")).value

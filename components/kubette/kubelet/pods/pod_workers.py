@@ -87,7 +87,10 @@ class PodWorkers:
         finished: Callable[[Pod], None] | None = None,
         measures: Measures | None = None,
     ) -> None:
-        self._scope, self._syncer, self._resync_s, self._finished = scope, syncer, resync_s, finished
+        self._scope = scope
+        self._syncer = syncer
+        self._resync_s = resync_s
+        self._finished = finished
         self._workers: dict[str, _Worker] = {}
         self._changed = asyncio.Event()
         self._measures = measures
@@ -219,7 +222,8 @@ class PodWorkers:
             self._measures.worker_started(uid)
         while worker.termination is None:
             worker.wake.clear()
-            began, lead_s = SYSTEM_CLOCK.monotonic(), cluster_time.lead_s()
+            began = SYSTEM_CLOCK.monotonic()
+            lead_s = cluster_time.lead_s()
             outcome = await self._step(worker, lambda: self._syncer.sync_pod(worker.pod), SyncOutcome(after_s=TRANSIENT_RETRY_S))
             if self._measures is not None:
                 self._measures.stepped(SYSTEM_CLOCK.monotonic() - began, is_first)

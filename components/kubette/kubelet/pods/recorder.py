@@ -5,14 +5,16 @@ from typing import Any
 from kubette.client.events import Recorder
 from kubette.kubelet.pods import pod_spec
 
-NORMAL, WARNING = "Normal", "Warning"
+NORMAL = "Normal"
+WARNING = "Warning"
 
 
 class EventRecorder:
     """`pod` and `node` events in upstream's form; static pods' events carry the static uid, as upstream's do."""
 
     def __init__(self, sink: Recorder | None, node_name: str) -> None:
-        self._sink, self._node_name = sink, node_name
+        self._sink = sink
+        self._node_name = node_name
 
     def pod(self, pod: pod_spec.Pod, type: str, reason: str, message: str, container: str = "", annotations: dict[str, str] | None = None) -> None:
         if self._sink is None:

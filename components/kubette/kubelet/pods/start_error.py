@@ -6,4 +6,6 @@ class StartError(Exception):
 
     def __init__(self, reason: str, message: str, retry_after_s: float | None = None) -> None:
         super().__init__(f"{reason}: {message}" if message else reason)
-        self.reason, self.message, self.retry_after_s = reason, message, retry_after_s
+        self.reason = reason
+        self.message = message
+        self.retry_after_s = retry_after_s

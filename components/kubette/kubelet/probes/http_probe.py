@@ -95,7 +95,8 @@ def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, p
 def unverified() -> ssl.SSLContext:
     """The TLS context of probes: they ask whether a container works, not who it is. Made once by each user: making it costs more than a probe."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return context
 
 

@@ -45,7 +45,10 @@ class Prober:
         counter: Counter | None = None,
         node_ip: str = "127.0.0.1",
     ) -> None:
-        self._scope, self._cri, self._recorder, self._clock = scope, cri, recorder, clock
+        self._scope = scope
+        self._cri = cri
+        self._recorder = recorder
+        self._clock = clock
         self._runtime_of = runtime_of
         self._changed = changed
         self._measures = ProbeMeasures(counter)
@@ -64,9 +67,12 @@ class Prober:
                 worker = self._workers.get(key)
                 if worker is None:
                     worker = self._workers[key] = _Worker(kind, spec)
-                    worker.pod, worker.container = pod, container
+                    worker.pod = pod
+                    worker.container = container
                     worker.task = self._scope.start(self._run(key, worker), name=f"probe {pod_spec.key(pod)} {container['name']} {kind}")
-                worker.pod, worker.container, worker.spec = pod, container, spec
+                worker.pod = pod
+                worker.container = container
+                worker.spec = spec
 
     def poke(self, uid: str) -> None:
         """The pod's containers changed."""
@@ -246,7 +252,8 @@ class _Worker:
     __slots__ = ("container", "container_id", "is_triggered", "kind", "line", "pod", "poked", "seen_at", "spec", "state", "task")
 
     def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
-        self.kind, self.spec = kind, spec
+        self.kind = kind
+        self.spec = spec
         self.pod: Pod = {}
         self.container: dict[str, Any] = {}
         self.container_id = ""

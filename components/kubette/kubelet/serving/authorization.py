@@ -45,7 +45,9 @@ class Gatekeeper:
     """Authenticates and authorizes requests; answers of the API server are remembered as long as configured."""
 
     def __init__(self, config: Config, client: Client | None, clock: Clock) -> None:
-        self._config, self._client, self._clock = config, client, clock
+        self._config = config
+        self._client = client
+        self._clock = clock
         self._tokens: dict[str, tuple[float, User | None]] = {}
         self._rights: dict[tuple[str, ...], tuple[float, bool]] = {}
 
@@ -60,7 +62,8 @@ class Gatekeeper:
             return web.Response(status=401, text="Unauthorized")
         if self._config.authorization_mode == "AlwaysAllow":
             return None
-        verb, names = _VERBS.get(request.method, ""), subresources(request.path, self._config.features["KubeletFineGrainedAuthz"])
+        verb = _VERBS.get(request.method, "")
+        names = subresources(request.path, self._config.features["KubeletFineGrainedAuthz"])
         try:
             for name in names:
                 if await self._allowed(user, verb, name):
@@ -91,7 +94,8 @@ class Gatekeeper:
     async def _review_token(self, token: str) -> User | None:
         if not token or self._client is None:
             return None
-        key, now = hashlib.sha256(token.encode()).hexdigest(), self._clock.monotonic()
+        key = hashlib.sha256(token.encode()).hexdigest()
+        now = self._clock.monotonic()
         known = self._tokens.get(key)
         if known is not None and known[0] > now:
             return known[1]
@@ -108,7 +112,8 @@ class Gatekeeper:
     async def _allowed(self, user: User, verb: str, subresource: str) -> bool:
         if self._client is None:
             return False
-        key, now = (user.name, user.uid, *user.groups, verb, subresource), self._clock.monotonic()
+        key = (user.name, user.uid, *user.groups, verb, subresource)
+        now = self._clock.monotonic()
         known = self._rights.get(key)
         if known is not None and known[0] > now:
             return known[1]
@@ -138,7 +143,8 @@ def _list(names: list[str]) -> str:
 
 def user_of_certificate(certificate: Any) -> User:
     """Common name and organizations of a verified client certificate (ssl's getpeercert)."""
-    name, groups = "", []
+    name = ""
+    groups = []
     for part in certificate.get("subject") or ():
         for field, value in part:
             if field == "commonName":

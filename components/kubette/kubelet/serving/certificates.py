@@ -48,7 +48,8 @@ class _Certificates:
     poll_s = POLL_S
 
     def __init__(self, config: Config, clock: Clock) -> None:
-        self._config, self._clock = config, clock
+        self._config = config
+        self._clock = clock
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
 
     def _names(self) -> "list[x509.GeneralName]":
@@ -72,7 +73,8 @@ class _Certificates:
                 key = None
         if key is None:
             key = ec.generate_private_key(ec.SECP256R1())
-        encoding, form = serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL
+        encoding = serialization.Encoding.PEM
+        form = serialization.PrivateFormat.TraditionalOpenSSL
         key_pem = key.private_bytes(encoding, form, serialization.NoEncryption())
         files.write_atomic(pending, key_pem, mode=0o600)
         organization = x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "system:nodes")
@@ -93,9 +95,9 @@ class _Certificates:
         body = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if self.role == "client" and self._config.bootstrap_kubeconfig and not self.current.exists():
             # A name made of the request: a kubelet that restarts while it waits asks for the same object.
-            body["metadata"] = {
-                "name": f"node-csr-{base64.urlsafe_b64encode(digest).decode().rstrip('=').replace('_', 'x').replace('-', 'y').lower()}"
-            }
+            suffix = base64.urlsafe_b64encode(digest).decode().rstrip("=")
+            suffix = suffix.replace("_", "x").replace("-", "y").lower()
+            body["metadata"] = {"name": f"node-csr-{suffix}"}
         created = await client.create(resources.CERTIFICATESIGNINGREQUESTS, "", body)
         name = created["metadata"]["name"]
         log.info("Certificate signing request was sent", csr=name)
@@ -106,7 +108,8 @@ class _Certificates:
                 return base64.b64decode(status["certificate"])
             for condition in status.get("conditions") or []:
                 if condition["type"] in ("Denied", "Failed"):
-                    reason, message = condition.get("reason", ""), condition.get("message", "")
+                    reason = condition.get("reason", "")
+                    message = condition.get("message", "")
                     raise StartupError(f"certificate signing request is not approved, reason: {reason}, message: {message}")
             await asyncio.sleep(self.poll_s)
             created = await client.get(resources.CERTIFICATESIGNINGREQUESTS, "", name)
@@ -145,7 +148,9 @@ class _Certificates:
 class ClientCertificates(_Certificates):
     """The node's client certificate, and the kubeconfig that names it."""
 
-    role, signer, usages = "client", "kubernetes.io/kube-apiserver-client-kubelet", ("digital signature", "client auth")
+    role = "client"
+    signer = "kubernetes.io/kube-apiserver-client-kubelet"
+    usages = ("digital signature", "client auth")
 
     # The kubeconfig
 
@@ -227,7 +232,9 @@ class ServingCertificates(_Certificates):
     """The server's certificate where the cluster is to sign it (serverTLSBootstrap). Somebody has to approve the request: until then the server keeps the
     certificate that it has made itself, where upstream's answers nobody."""
 
-    role, signer, usages = "server", "kubernetes.io/kubelet-serving", ("digital signature", "server auth")
+    role = "server"
+    signer = "kubernetes.io/kubelet-serving"
+    usages = ("digital signature", "server auth")
     poll_s = 3.0
 
     def __init__(self, config: Config, clock: Clock, addresses: tuple[str, ...]) -> None:
@@ -295,7 +302,8 @@ def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[st
     if config.tls_cert_file:
         return config.tls_cert_file, config.tls_key_file
     directory = Path(config.cert_dir)
-    cert_file, key_file = directory / "kubelet.crt", directory / "kubelet.key"
+    cert_file = directory / "kubelet.crt"
+    key_file = directory / "kubelet.key"
     if cert_file.exists() and key_file.exists() and _not_after(cert_file.read_bytes()) > now:
         return str(cert_file), str(key_file)
     _make_serving_pair(cert_file, key_file, config.hostname, names, now)
@@ -309,7 +317,8 @@ def _make_serving_pair(cert_file: Path, key_file: Path, hostname: str, names: tu
 
     begin = datetime.datetime.fromtimestamp(now, datetime.UTC) - datetime.timedelta(hours=1)
     end = begin + datetime.timedelta(days=SERVING_DAYS)
-    ca_key, key = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
+    ca_key = ec.generate_private_key(ec.SECP256R1())
+    key = ec.generate_private_key(ec.SECP256R1())
     ca_name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, f"{hostname}-ca@{int(now)}")])
     builder = x509.CertificateBuilder().not_valid_before(begin).not_valid_after(end)
     ca = (

@@ -31,7 +31,8 @@ class Options:
 
 def tail_position(file: BinaryIO, lines: int, end: int) -> int:
     """Where the last `lines` records before `end` begin, reading backwards."""
-    position, tail = end, b""
+    position = end
+    tail = b""
     while position > 0:
         step = min(BLOCK, position)
         position -= step
@@ -58,7 +59,9 @@ async def read(path: str, options: Options, is_running: Callable[[], Awaitable[b
         # So many lines are so many, even if the container goes on writing.
         end = file.seek(0, os.SEEK_END)
         file.seek(tail_position(file, options.tail, end) if options.tail is not None else 0)
-        rest, stopped, is_bounded = b"", False, options.tail is not None and not options.follow
+        rest = b""
+        stopped = False
+        is_bounded = options.tail is not None and not options.follow
         while True:
             block = file.read(min(BLOCK, end - file.tell()) if is_bounded else BLOCK)
             if block:
@@ -76,7 +79,8 @@ async def read(path: str, options: Options, is_running: Callable[[], Awaitable[b
             renewed = _rotated(file, path)
             if renewed is not None:
                 file.close()  # else it takes room on the disk for as long as somebody follows
-                file, rest = renewed, b""
+                file = renewed
+                rest = b""
                 if watcher is not None:
                     watcher.add(path, inotify.CHANGES_OF_FILE)
                 continue

@@ -53,8 +53,13 @@ class KubeletServer:
     def __init__(
         self, config: Config, cri: CriClient, agent: Agent, pods: PodManager, node: NodeState, metrics: Registry, statistics: Statistics
     ) -> None:
-        self._config, self._cri, self._agent, self._pods, self._node = config, cri, agent, pods, node
-        self._metrics, self._statistics = metrics, statistics
+        self._config = config
+        self._cri = cri
+        self._agent = agent
+        self._pods = pods
+        self._node = node
+        self._metrics = metrics
+        self._statistics = statistics
         self._streams = 0
 
     def install(self, app: web.Application, read_only: bool = False) -> None:
@@ -158,7 +163,9 @@ class KubeletServer:
     # Logs
 
     async def container_logs(self, request: web.Request) -> web.StreamResponse:
-        name, namespace, container = (request.match_info[k] for k in ("pod", "namespace", "container"))
+        name = request.match_info["pod"]
+        namespace = request.match_info["namespace"]
+        container = request.match_info["container"]
         pod = self._pods.find(namespace, name)
         if pod is None:
             return web.Response(status=404, text=f'pod "{name}" does not exist\n')
@@ -201,7 +208,9 @@ class KubeletServer:
 
     def _running_container(self, request: web.Request) -> tuple[str, str]:
         """(container id, ""), or ("", why not)."""
-        name, namespace, container = (request.match_info[k] for k in ("pod", "namespace", "container"))
+        name = request.match_info["pod"]
+        namespace = request.match_info["namespace"]
+        container = request.match_info["container"]
         pod = self._pods.find(namespace, name)
         uid = request.match_info.get("uid")
         if pod is None or (uid and self._pods.find_uid(uid) is not pod):
@@ -217,7 +226,8 @@ class KubeletServer:
         if problem:
             return web.Response(status=404 if problem.startswith("pod") else 500, text=problem)
         query = request.query
-        command, streams = query.getall("command", []), _streams(query)
+        command = query.getall("command", [])
+        streams = _streams(query)
         if not any((streams["stdin"], streams["stdout"], streams["stderr"])):
             return web.Response(status=400, text="you must specify at least 1 of stdin, stdout, stderr")
         if streams["tty"]:
@@ -292,12 +302,14 @@ class LogError(Exception):
 
 def log_container(pod: Object, container: str, previous: bool) -> str:
     """The id of the container whose log is meant (validateContainerLogStatus). Raises LogError."""
-    status, name = pod.get("status") or {}, pod_spec.name(pod)
+    status = pod.get("status") or {}
+    name = pod_spec.name(pod)
     lists = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
     found = next((s for field in lists for s in status.get(field) or [] if s["name"] == container), None)
     if found is None:
         raise LogError(f'container "{container}" in pod "{name}" is not available')
-    state, last = found.get("state") or {}, (found.get("lastState") or {}).get("terminated")
+    state = found.get("state") or {}
+    last = (found.get("lastState") or {}).get("terminated")
     chosen = ""
     if previous:
         if not last or not last.get("containerID"):

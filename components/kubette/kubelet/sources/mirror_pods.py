@@ -26,7 +26,10 @@ class MirrorPods:
     """`node` answers this node's API object; `ready` whether all sources were read, so that a mirror without a static pod is an orphan."""
 
     def __init__(self, client: Client, pods: PodManager, node: Callable[[], dict[str, Any] | None], ready: Callable[[], bool]) -> None:
-        self._client, self._pods, self._node, self._ready = client, pods, node, ready
+        self._client = client
+        self._pods = pods
+        self._node = node
+        self._ready = ready
         self._wake = asyncio.Event()
 
     def poke(self) -> None:

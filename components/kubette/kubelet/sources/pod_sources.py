@@ -34,7 +34,8 @@ class Told:
     """The static pods of one source that the kubelet knows of."""
 
     def __init__(self, put: Callable[[Pod], None], remove: Callable[[Pod], None]) -> None:
-        self._put, self._remove = put, remove
+        self._put = put
+        self._remove = remove
         self._pods: dict[str, Pod] = {}  # by full name
 
     def follow(self, wanted: Mapping[str, Pod]) -> None:
@@ -61,7 +62,9 @@ class FileSource:
         remove: Callable[[Pod], None],
         may_reference: bool = False,
     ) -> None:
-        self._path, self._node_name, self._clock = path, node_name, clock
+        self._path = path
+        self._node_name = node_name
+        self._clock = clock
         self._may_reference = may_reference
         self._rescan_s = max(rescan_s, RESCAN_S_MIN)
         self._told = Told(put, remove)

@@ -37,7 +37,10 @@ class UrlSource:
         may_reference: bool = False,
     ) -> None:
         self._may_reference = may_reference
-        self._url, self._node_name, self._clock, self._period_s = url, node_name, clock, period_s
+        self._url = url
+        self._node_name = node_name
+        self._clock = clock
+        self._period_s = period_s
         self._headers = [(name, value) for name, values in headers.items() for value in values]
         self._told = Told(put, remove)
         self._content: bytes | None = None
@@ -59,7 +62,8 @@ class UrlSource:
             for one in manifests
         ]
         self._told.follow({pod_spec.full_name(pod): pod for pod in found})
-        self._content, self.has_synced = content, True
+        self._content = content
+        self.has_synced = True
 
     async def run(self) -> None:
         """Ask until cancelled."""

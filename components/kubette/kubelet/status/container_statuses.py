@@ -67,7 +67,8 @@ def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inpu
     shown = {s["name"]: s for s in (pod.get("status") or {}).get(group.value) or []}
     answer = []
     for spec in specs:
-        attempts, old = runtime.attempts(spec["name"]), shown.get(spec["name"])
+        attempts = runtime.attempts(spec["name"])
+        old = shown.get(spec["name"])
         status = _from_runtime(attempts, old, inputs) if attempts else _without_runtime(pod, spec, group, old, runtime)
         _apply_waiting(pod, spec, status, runtime, inputs)
         if group is not Group.EPHEMERAL:
@@ -103,7 +104,8 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
         "imageID": latest.image_id,
         "containerID": RUNTIME_PREFIX + latest.id,
     }
-    old_state, old_last = (old or {}).get("state") or {}, (old or {}).get("lastState") or {}
+    old_state = (old or {}).get("state") or {}
+    old_last = (old or {}).get("lastState") or {}
     if latest.state is ContainerState.RUNNING:
         status["state"] = {"running": {"startedAt": timestamps.format_time(latest.started_at)}}
     elif latest.state is ContainerState.EXITED:
@@ -127,7 +129,8 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
 
 def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, runtime: PodRuntime) -> Status:
     """A container the runtime does not know (yet, or any more)."""
-    old_state, old_last = (old or {}).get("state") or {}, (old or {}).get("lastState") or {}
+    old_state = (old or {}).get("state") or {}
+    old_last = (old or {}).get("lastState") or {}
     is_removed = _was_restarting_all(pod) and old is not None and "waiting" not in old_state
     if old is not None and old_state.get("terminated") and not is_removed:
         # It ended and was garbage-collected: what we reported stays true.
@@ -220,7 +223,8 @@ def limit_messages(status: Status) -> None:
 
 def end_statuses(pod: Pod, status: Status) -> None:
     """Once a pod is over, containers that never told how they ended count as failed; those that initialization never reached stay waiting."""
-    regular, init = status["containerStatuses"], status.get(Group.INIT.value) or []
+    regular = status["containerStatuses"]
+    init = status.get(Group.INIT.value) or []
     for entry in (regular if _has_initialized(pod, regular, init) else []) + _begun(init):
         if not entry["state"].get("terminated"):
             entry["state"] = {"terminated": unknown_end()}

@@ -171,7 +171,8 @@ def _last_end(known: Status | None) -> Object | None:
 
 def _has_run(pod: Pod, runtime: PodRuntime) -> bool:
     """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending again."""
-    names, sandbox = {c["name"] for c in pod_spec.containers(pod)}, runtime.sandboxes[0].id if runtime.sandboxes else ""
+    names = {c["name"] for c in pod_spec.containers(pod)}
+    sandbox = runtime.sandboxes[0].id if runtime.sandboxes else ""
     return any(c.name in names and c.sandbox_id == sandbox and c.state in (ContainerState.RUNNING, ContainerState.EXITED) for c in runtime.containers)
 
 
@@ -240,7 +241,8 @@ def _initialized(pod: Pod, status: Status) -> Object:
     known = {s["name"]: s for s in status.get("initContainerStatuses") or []}
     if any(s["state"].get("running") or s["state"].get("terminated") for s in status["containerStatuses"]):
         return {"status": "True"}
-    incomplete, unknown = [], []
+    incomplete = []
+    unknown = []
     for spec in pod_spec.init_containers(pod):
         entry = known.get(spec["name"])
         if entry is None:
@@ -254,7 +256,8 @@ def _containers_ready(pod: Pod, status: Status) -> Object:
     if completed := _completed(status):
         return completed
     known = {s["name"]: s for s in [*(status.get("initContainerStatuses") or []), *status["containerStatuses"]]}
-    unready, unknown = [], []
+    unready = []
+    unknown = []
     for spec in [*(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)), *pod_spec.containers(pod)]:
         entry = known.get(spec["name"])
         if entry is None:

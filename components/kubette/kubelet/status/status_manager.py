@@ -42,13 +42,17 @@ class StatusManager:
     def __init__(
         self, client: Client | None, pods: PodManager, clock: Clock, may_delete: Callable[[str], bool], terminations: Counter | None = None
     ) -> None:
-        self._client, self._pods, self._clock, self._may_delete = client, pods, clock, may_delete
+        self._client = client
+        self._pods = pods
+        self._clock = clock
+        self._may_delete = may_delete
         self._terminations = terminations
         self._statuses: dict[str, Object] = {}
         self._dirty: dict[str, None] = {}
         self._busy: set[str] = set()
         self._reconciled_at: dict[str, float] = {}
-        self._wake, self._written = asyncio.Event(), asyncio.Event()
+        self._wake = asyncio.Event()
+        self._written = asyncio.Event()
         self._written.set()
 
     def get(self, uid: str) -> Object | None:
@@ -95,7 +99,8 @@ class StatusManager:
             # Also during a write: that one may have begun before the pod was deleted.
             self.mark(uid)
             return
-        now, last = self._clock.monotonic(), self._reconciled_at.get(uid, -RECONCILE_S)
+        now = self._clock.monotonic()
+        last = self._reconciled_at.get(uid, -RECONCILE_S)
         if last <= now and status_patch.status_patch(shown.get("status") or {}, known):
             # At most once in ten seconds: a server that does not keep a field must not make us write for ever. What comes
             # sooner, or during a write, is put off and not dropped: no later event may bring it up again.
@@ -133,14 +138,17 @@ class StatusManager:
     async def _sync(self, uid: str) -> bool:
         """Write one pod's status; answers whether it must be tried again (it is then marked)."""
         assert self._client is not None
-        pod, status = self._pods.get(uid), self._statuses.get(uid)
+        pod = self._pods.get(uid)
+        status = self._statuses.get(uid)
         if status is None:
             return False
         target = self._pods.api_pod(pod) if pod is not None else None
         if target is None:
             # A static pod without its mirror: it is written when the mirror appears.
             return False
-        namespace, name, target_uid = pod_spec.namespace(target), pod_spec.name(target), pod_spec.uid(target)
+        namespace = pod_spec.namespace(target)
+        name = pod_spec.name(target)
+        target_uid = pod_spec.uid(target)
         try:
             patch = status_patch.status_patch(target.get("status") or {}, status)
             if patch is not None:

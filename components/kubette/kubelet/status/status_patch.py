@@ -48,7 +48,8 @@ def status_patch(shown: Object, known: Object) -> Object | None:
             if changed:
                 patch["conditions"] = changed
             continue
-        old, new = shown.get(name), known.get(name)
+        old = shown.get(name)
+        new = known.get(name)
         if name == "qosClass" and old:
             continue  # the server refuses another, and admission may have given a mirror pod resources that the static one has not
         if normalized(old) == normalized(new) or (not new and not old):

@@ -23,7 +23,10 @@ class GarbageCollector:
     """Removes images nobody uses, oldest first."""
 
     def __init__(self, config: Config, cri: CriClient, agent: Agent, clock: Clock) -> None:
-        self._config, self._cri, self._agent, self._clock = config, cri, agent, clock
+        self._config = config
+        self._cri = cri
+        self._agent = agent
+        self._clock = clock
         self._first_seen: dict[str, float] = {}
         self._last_used: dict[str, float] = {}
 

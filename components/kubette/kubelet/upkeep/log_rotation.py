@@ -22,7 +22,8 @@ class LogRotation:
     """Looks at the logs of running containers now and then."""
 
     def __init__(self, config: Config, cri: CriClient) -> None:
-        self._config, self._cri = config, cri
+        self._config = config
+        self._cri = cri
         self._root = Path(config.pod_logs_dir)
 
     async def run(self) -> None:

@@ -35,7 +35,10 @@ class NodeShutdown:
     """`periods` as the configuration has them; never empty."""
 
     def __init__(self, periods: Sequence[tuple[int, int]], agent: Agent, pods: PodManager, node: NodeState) -> None:
-        self._periods, self._agent, self._pods, self._node = periods, agent, pods, node
+        self._periods = periods
+        self._agent = agent
+        self._pods = pods
+        self._node = node
 
     async def run(self) -> None:
         """Until the machine goes down."""

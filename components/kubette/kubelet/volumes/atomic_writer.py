@@ -14,7 +14,8 @@ from kubette.kubelet.volumes import ownership
 from kubette.kubelet.volumes.file import File
 from kubette.stdx import id_maps
 
-DATA, NEW_DATA = "..data", "..data_tmp"
+DATA = "..data"
+NEW_DATA = "..data_tmp"
 PATH_BYTES_MAX = 4096
 
 

@@ -19,7 +19,8 @@ _CHECKS = {
 
 def prepare(source: dict[str, Any]) -> Path:
     """The path to bind. Raises VolumeError, OSError."""
-    path, kind = Path(source["path"]), source.get("type") or ""
+    path = Path(source["path"])
+    kind = source.get("type") or ""
     if kind.endswith("OrCreate"):
         substitute = Path(host_paths.locate(str(path)))
         if substitute != path:

@@ -56,7 +56,10 @@ class VolumeManager:
         recorder: EventRecorder | None = None,
     ) -> None:
         self._root = Path(root_dir) / "pods"
-        self._tokens, self._object_of, self._claims, self._node = tokens, object_of, claims, node
+        self._tokens = tokens
+        self._object_of = object_of
+        self._claims = claims
+        self._node = node
         self._recorder = recorder or EventRecorder(None, "")
         self._local = LocalVolumes(root_dir)
         self._expander = Expander(claims, self._recorder, self._local.grow)
@@ -115,7 +118,8 @@ class VolumeManager:
         return self._root / pod_spec.uid(pod) / "volumes" / PLUGIN[kind] / name
 
     async def _set_up_claim(self, pod: Object, volume: Object) -> Path:
-        name, is_ephemeral = str(volume["name"]), "ephemeral" in volume
+        name = str(volume["name"])
+        is_ephemeral = "ephemeral" in volume
         claim = ephemeral_claim(pod, volume) if is_ephemeral else volume["persistentVolumeClaim"]["claimName"]
         in_use = self._in_use.setdefault(pod_spec.uid(pod), {})
         held = await self._claims.read(pod, claim, is_ephemeral=is_ephemeral, is_new=name not in in_use and not pod_spec.has_begun(pod))
@@ -128,7 +132,8 @@ class VolumeManager:
         return path
 
     async def _mount_claimed(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
-        node, labels = self._node.name, self._node.labels()
+        node = self._node.name
+        labels = self._node.labels()
         persistent.check(pod, str(volume["name"]), held, labels, node)
         if not held.is_local:
             return host_path.prepare(persistent.host_path(held))
@@ -212,7 +217,8 @@ class VolumeManager:
         found = {}
         in_use = self._in_use.get(pod_spec.uid(pod)) or {}
         for volume in pod["spec"].get("volumes") or ():
-            name, kind = str(volume["name"]), next((k for k in volume if k != "name"), "emptyDir")
+            name = str(volume["name"])
+            kind = next((k for k in volume if k != "name"), "emptyDir")
             with contextlib.suppress(OSError):
                 if kind in PLUGIN:
                     found[name] = usage.of_folder(self._path(pod, kind, name))
@@ -227,7 +233,8 @@ class VolumeManager:
 
     async def stats(self, pod: Object) -> list[Object]:
         """The `volume` entries of the pod in /stats/summary, at most a minute old: monitoring asks often, and each answer is a walk."""
-        uid, now = pod_spec.uid(pod), asyncio.get_running_loop().time()
+        uid = pod_spec.uid(pod)
+        now = asyncio.get_running_loop().time()
         at, known = self._stats.get(uid, (0.0, None))
         if known is None or now - at >= STATS_PERIOD_S:
             wall = SYSTEM_CLOCK.wall()

@@ -30,7 +30,8 @@ class VolumeMeasures:
     """One for the process. `now` is a monotonic clock; `claimed(uid, name)` answers the claim behind a pod's volume, once it is known."""
 
     def __init__(self, registry: Registry, now: Callable[[], float], claimed: Callable[[str, str], Claimed | None]) -> None:
-        self._now, self._claimed = now, claimed
+        self._now = now
+        self._claimed = claimed
         # By pod, then by the volume's name in it: its plugin, and whether it is there.
         self._volumes: dict[str, dict[str, tuple[str, bool]]] = {}
         self._mounts = registry.histogram(
@@ -53,7 +54,8 @@ class VolumeMeasures:
     @contextlib.contextmanager
     def mounting(self, uid: str, volume: Object) -> Iterator[None]:
         """Around setting up one volume of a pod. What is there already counts again only where the step renews it: files of API objects."""
-        began, name = self._now(), str(volume["name"])
+        began = self._now()
+        name = str(volume["name"])
         was_there = self._volumes.get(uid, {}).get(name, ("", False))[1]
         status = "fail-unknown"
         try:

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from kubette.stdx import id_maps
 
-_READ_WRITE, _EXECUTE = 0o660, 0o110
+_READ_WRITE = 0o660
+_EXECUTE = 0o110
 
 
 def give_to_group(path: Path, group: int | None) -> None:

@@ -17,7 +17,9 @@ class VolumeError(Exception):
 
     def __init__(self, message: str, stage: str = "MountVolume.SetUp failed") -> None:
         super().__init__(message)
-        self.stage, self.volume = stage, ""  # `volume`: the PersistentVolume, where it is one that fails
+        # `volume`: the PersistentVolume, where it is one that fails
+        self.stage = stage
+        self.volume = ""
 
     def described(self, name: str) -> str:
         """For FailedMount; `name` is what the pod calls the volume."""

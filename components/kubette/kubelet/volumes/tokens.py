@@ -35,7 +35,8 @@ class TokenManager:
     """A cache of tokens by what they are for."""
 
     def __init__(self, client: Client | None, clock: Clock) -> None:
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._tokens: dict[tuple[str, str, int], _Token] = {}
 
     async def token(self, pod: pod_spec.Pod, source: dict[str, Any]) -> str:

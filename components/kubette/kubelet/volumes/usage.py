@@ -10,7 +10,8 @@ from kubette.kubelet.volumes.stats import Usage
 def of_folder(path: Path) -> Usage:
     """Counted file by file, links to one file once; the folder itself counts. Raises OSError when it is not there."""
     root = path.lstat()
-    used, inodes = root.st_blocks * 512, {(root.st_dev, root.st_ino)}
+    used = root.st_blocks * 512
+    inodes = {(root.st_dev, root.st_ino)}
     folders = [path]
     while folders:
         try:

@@ -100,7 +100,11 @@ class Gateway:
         channel: socket.socket,
         host_side: concurrent.futures.Executor,
     ) -> None:
-        self._layout, self._cluster, self._api_socket, self._channel, self._host_side = place, cluster, api_socket, channel, host_side
+        self._layout = place
+        self._cluster = cluster
+        self._api_socket = api_socket
+        self._channel = channel
+        self._host_side = host_side
         self._admin = place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
         self._on: set[str] = set()
@@ -204,7 +208,8 @@ class Gateway:
         seen = _changed_at(self._admin)
         while True:
             await asyncio.sleep(ADMIN_POLL_S)
-            before, seen = seen, _changed_at(self._admin)
+            before = seen
+            seen = _changed_at(self._admin)
             if seen != before:
                 self._reload.set()
 
@@ -250,7 +255,8 @@ class Gateway:
             except OSError as error:
                 reason = (error.strerror or str(error)).lower()
                 if error.errno == errno.EADDRINUSE:
-                    reason = f"it is in use by {await self._loop.run_in_executor(self._host_side, port_holder.holder, port.port, port.protocol)}"
+                    holder = await self._loop.run_in_executor(self._host_side, port_holder.holder, port.port, port.protocol)
+                    reason = f"it is in use by {holder}"
                 if self._failed_ports.get(port) != reason:
                     log.error(
                         "Failed to open node port, trying again until it is free",

@@ -93,7 +93,8 @@ class _Inbound(_End):
         """There is a machine: pass on what came early, and go on."""
         assert self.transport is not None
         assert outbound.transport is not None
-        self.machine, self.peer = machine, outbound
+        self.machine = machine
+        self.peer = outbound
         if self._early:
             outbound.transport.write(self._early)
             self._early = b""
@@ -110,7 +111,9 @@ class TcpForwarder:
     """Accepts on one listening socket and forwards each connection to the first candidate that takes it."""
 
     def __init__(self, scope: tasks.Scope, candidates: Candidates, half_close: bool = True) -> None:
-        self._scope, self._candidates, self.half_close = scope, candidates, half_close
+        self._scope = scope
+        self._candidates = candidates
+        self.half_close = half_close
         self._server: asyncio.Server | None = None
         self.connections: set[_Inbound] = set()
 
@@ -167,7 +170,9 @@ class _Session(asyncio.DatagramProtocol):
     """The machine's side of one UDP client."""
 
     def __init__(self, forwarder: "UdpForwarder", client: tuple[str, int], machine: str) -> None:
-        self._forwarder, self.client, self.machine = forwarder, client, machine
+        self._forwarder = forwarder
+        self.client = client
+        self.machine = machine
         self.transport: asyncio.DatagramTransport | None = None
         self.used = 0.0
 
@@ -185,7 +190,8 @@ class UdpForwarder(asyncio.DatagramProtocol):
     """Forwards datagrams; a client keeps its machine while it keeps talking."""
 
     def __init__(self, scope: tasks.Scope, candidates: Candidates) -> None:
-        self._scope, self._candidates = scope, candidates
+        self._scope = scope
+        self._candidates = candidates
         self._transport: asyncio.DatagramTransport | None = None
         self._sessions: dict[tuple[str, int], _Session] = {}
         self._loop = asyncio.get_running_loop()

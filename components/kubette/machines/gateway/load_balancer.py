@@ -44,7 +44,8 @@ class LoadBalancer:
 
     def set_power(self, on: set[str]) -> None:
         for backend in self.backends:
-            had, backend.has_power = backend.has_power, backend.machine.name in on
+            had = backend.has_power
+            backend.has_power = backend.machine.name in on
             if had and not backend.has_power:
                 backend.failures = FALL
                 backend.line.close()
@@ -63,7 +64,8 @@ class LoadBalancer:
             return
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         # A health check asks whether the server answers, not who it is: the clients behind it verify that.
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
         while True:
             await asyncio.gather(*(self._check(b, context) for b in self.backends if b.has_power))
             in_doubt = any(b.has_power and 0 < b.failures < FALL for b in self.backends)

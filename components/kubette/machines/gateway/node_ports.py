@@ -19,7 +19,8 @@ def wanted_ports(services: Iterable[Object]) -> dict[NodePort, str]:
     """Every node port, with the service it belongs to (`namespace/name`). SCTP has no user-space forwarder."""
     ports: dict[NodePort, str] = {}
     for service in services:
-        spec, metadata = service.get("spec") or {}, service["metadata"]
+        spec = service.get("spec") or {}
+        metadata = service["metadata"]
         if spec.get("type") not in ("NodePort", "LoadBalancer"):
             continue
         for entry in spec.get("ports") or []:
@@ -36,7 +37,8 @@ def wanted_routes(nodes: Iterable[Object]) -> dict[str, str]:
     """Pod network to the address of its machine, for IPv4. What is not a network or an address makes no route."""
     routes: dict[str, str] = {}
     for node in nodes:
-        spec, status = node.get("spec") or {}, node.get("status") or {}
+        spec = node.get("spec") or {}
+        status = node.get("status") or {}
         address = next((a["address"] for a in status.get("addresses") or [] if a.get("type") == "InternalIP" and _is_ipv4(a["address"])), "")
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:

@@ -43,7 +43,8 @@ class AptError(Exception):
 
     def __init__(self, *lines: str, status: int = FAILED) -> None:
         super().__init__("\n".join(lines))
-        self.lines, self.status = lines, status
+        self.lines = lines
+        self.status = status
 
 
 @dataclass(slots=True)
@@ -262,7 +263,8 @@ def _unpack(database: Database, planned: plan.Plan) -> None:
     number = database.number_of_files()
     for index, offer in enumerate(planned.changes):
         package = offer.stanza
-        name, version = package["Package"], package["Version"]
+        name = package["Package"]
+        version = package["Version"]
         if offer in planned.downgraded:
             print(f"dpkg: warning: downgrading {name} from {before[name]} to {version}", file=sys.stderr)
         if offer in planned.new:

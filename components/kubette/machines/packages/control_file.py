@@ -14,7 +14,8 @@ def parse(text: str) -> list[Stanza]:
         if not line.strip():
             if current:
                 stanzas.append(current)
-            current, field = {}, ""
+            current = {}
+            field = ""
         elif line[0] in " \t" and field:
             current[field] += "\n" + line
         elif ":" in line and not line.startswith("#"):

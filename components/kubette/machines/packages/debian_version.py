@@ -8,7 +8,8 @@ def key(version: str) -> tuple[Any, ...]:
     """A sort key: epoch, upstream version, revision."""
     epoch, separator, rest = version.partition(":")
     if not separator:
-        epoch, rest = "0", version
+        epoch = "0"
+        rest = version
     upstream, _, revision = rest.rpartition("-") if "-" in rest else (rest, "", "")
     return _number(epoch if epoch.isdecimal() else ""), _part(upstream), _part(revision)
 

@@ -7,7 +7,8 @@ from kubette.machines.packages import control_file, dpkg_status
 from kubette.machines.packages.catalog import STATUS_FILE, Catalog, Offer
 from kubette.machines.packages.sources import Source
 
-_PRIORITY, _STATUS_PRIORITY = 500, 100
+_PRIORITY = 500
+_STATUS_PRIORITY = 100
 _SHOWN = ("Package", "Version", "Priority", "Section", "Maintainer", "Depends", "Homepage")
 
 
@@ -64,7 +65,8 @@ def packages(catalog: Catalog, patterns: Sequence[str], installed: bool, upgrada
 
 
 def _row(catalog: Catalog, name: str, offer: Offer) -> str:
-    installed, candidate = catalog.installed_version(name), catalog.candidate(name).version
+    installed = catalog.installed_version(name)
+    candidate = catalog.candidate(name).version
     where = [*(["unknown"] if offer.sources else []), *(["now"] if offer.version == installed else [])]
     state = ""
     if offer.version == installed:

@@ -16,7 +16,8 @@ class PlanError(Exception):
 
     def __init__(self, notes: Sequence[str], errors: Sequence[str]) -> None:
         super().__init__(errors[0])
-        self.notes, self.errors = list(notes), list(errors)
+        self.notes = list(notes)
+        self.errors = list(errors)
 
 
 @dataclass(slots=True)

@@ -104,7 +104,9 @@ def _stanzas(text: str, path: str) -> Iterator[Source]:
         if fields.get("enabled", "").lower() in ("no", "false", "without", "off", "disable", "0"):
             continue
         malformed = f"Malformed entry {number} in sources file {path}"
-        types, uris, suites = (fields.get(name, "").split() for name in ("types", "uris", "suites"))
+        types = fields.get("types", "").split()
+        uris = fields.get("uris", "").split()
+        suites = fields.get("suites", "").split()
         if not types:
             raise SourcesError(f"Malformed stanza {number} in source list {path} (type)")
         for kind in types:

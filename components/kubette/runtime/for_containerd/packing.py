@@ -20,7 +20,8 @@ def _layer(files: dict[str, dict[str, Any]]) -> bytes:
     packed = io.BytesIO()
     with tarfile.TarFile(fileobj=packed, mode="w") as archive:
         for path, file in sorted(files.items()):
-            member, content = tarfile.TarInfo(path.lstrip("/")), file.get("content", "").encode()
+            member = tarfile.TarInfo(path.lstrip("/"))
+            content = file.get("content", "").encode()
             member.type = tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
             member.linkname, member.size, member.mode = file.get("link", ""), len(content), file.get("mode", 0o644 if member.isreg() else 0o755)
             archive.addfile(member, io.BytesIO(content))

@@ -54,7 +54,8 @@ class _Agent:
         self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its time of birth
 
     def serve(self, door: socket.socket) -> None:
-        links, listeners = {door.accept()[0].detach()}, set[int]()
+        links = {door.accept()[0].detach()}
+        listeners = set[int]()
         while links or listeners:
             poll = select.poll()
             for fd in (door.fileno(), *links, *listeners):

@@ -6,12 +6,20 @@ import os
 import signal
 from typing import Any, NamedTuple
 
-_DETACH, _SYSCALL, _GET_REGISTERS, _SET_REGISTERS, _SEIZE, _INTERRUPT = 17, 24, 0x4204, 0x4205, 0x4206, 0x4207
-_MARK_SYSCALLS, _STOP_AT_EXEC = 0x1, 0x10
+_DETACH = 17
+_SYSCALL = 24
+_GET_REGISTERS = 0x4204
+_SET_REGISTERS = 0x4205
+_SEIZE = 0x4206
+_INTERRUPT = 0x4207
+_MARK_SYSCALLS = 0x1
+_STOP_AT_EXEC = 0x10
 _EVENT_EXEC = 4
 _AT_SYSCALL = signal.SIGTRAP | 0x80
 _ALL_THREADS = 0x40000000
-_GENERAL, _ARM_CALL_NUMBER = 1, 0x404  # sets of registers
+# sets of registers
+_GENERAL = 1
+_ARM_CALL_NUMBER = 0x404
 
 
 class _Registers(NamedTuple):

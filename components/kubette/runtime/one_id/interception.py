@@ -26,10 +26,18 @@ CALLS = {
     "x86_64": Calls(0xC000003E, 317, 272, 116, (92, 93, 94, 260), (105, 113, 117), (106, 114, 119), (59, 322)),
     "aarch64": Calls(0xC00000B7, 277, 97, 159, (54, 55), (146, 145, 147), (144, 143, 149), (221, 281)),
 }
-_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
-_ALLOW, _NOTIFY, _SUCCEED = 0x7FFF0000, 0x7FC00000, 0x00050000  # the last is "fail with errno 0"
-_SET_MODE_FILTER, _SPEC_ALLOW, _NEW_LISTENER = 1, 4, 8
-_RECEIVE, _SEND = 0xC0502100, 0xC0182101
+_LOAD = 0x20
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
+# the last is "fail with errno 0"
+_ALLOW = 0x7FFF0000
+_NOTIFY = 0x7FC00000
+_SUCCEED = 0x00050000
+_SET_MODE_FILTER = 1
+_SPEC_ALLOW = 4
+_NEW_LISTENER = 8
+_RECEIVE = 0xC0502100
+_SEND = 0xC0182101
 
 
 def connect(path: str) -> socket.socket | None:

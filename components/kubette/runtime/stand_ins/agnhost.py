@@ -35,7 +35,8 @@ Route = Callable[[dict[str, str], http.server.BaseHTTPRequestHandler], tuple[int
 
 
 def _flags(words: list[str], defaults: dict[str, str]) -> tuple[dict[str, str], list[str]]:
-    values, rest = dict(defaults), []
+    values = dict(defaults)
+    rest = []
     while words:
         word = words.pop(0)
         if not word.startswith("-"):

@@ -79,7 +79,8 @@ def exchange(query: dnslib.DNSRecord, server: str, resolver: Resolver) -> dnslib
 
 def shown(record: dnslib.RR) -> str:
     """One record as nslookup prints it."""
-    name, kind = str(record.rname).rstrip("."), dnslib.QTYPE[record.rtype]
+    name = str(record.rname).rstrip(".")
+    kind = dnslib.QTYPE[record.rtype]
     if kind in ("A", "AAAA"):
         return f"Name:\t{name}\nAddress: {record.rdata}"
     if kind == "SOA":
@@ -91,7 +92,8 @@ def shown(record: dnslib.RR) -> str:
 
 def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) -> int:
     """Ask and print; the exit code."""
-    failure, last = "NXDOMAIN", name
+    failure = "NXDOMAIN"
+    last = name
     for last in candidates(name, resolver):
         found = []
         authoritative = True
@@ -119,7 +121,8 @@ def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) ->
 def main(argv: Sequence[str] | None = None) -> int:
     """The program nslookup."""
     resolver = parse_resolv_conf(Path("/etc/resolv.conf").read_text())
-    types, names = ["A", "AAAA"], list[str]()
+    types = ["A", "AAAA"]
+    names = list[str]()
     for word in sys.argv[1:] if argv is None else argv:
         flag, _, value = word[1:].partition("=")
         try:

@@ -98,7 +98,8 @@ def parse_nginx(text: str, where: str) -> list[Site]:
 
 
 def _directive(words: list[str], stack: list[tuple[str, object]], sites: list[Site], where: str) -> None:
-    name, values = words[0], words[1:]
+    name = words[0]
+    values = words[1:]
     target = next((t for _, t in reversed(stack) if t is not None), None)
     if any(block == "types" for block, _ in stack):
         return

@@ -42,7 +42,8 @@ class Transfer:
         self.quiet = "-q" in given or "--quiet" in given
         self.shows_headers = "-S" in given or "--server-response" in given
         self.spider = "--spider" in given
-        self.output, self.directory = value("-O", "--output-document"), value("-P", "--directory-prefix")
+        self.output = value("-O", "--output-document")
+        self.directory = value("-P", "--directory-prefix")
         self.timeout_s = float(value("-T", "--timeout", str(TIMEOUT_S)))
         self.agent = value("-U", "--user-agent", "Wget")
         self.checks = "--no-check-certificate" not in given
@@ -83,7 +84,8 @@ class Transfer:
         raise WgetError("too many redirections")
 
     def _connect(self, parts: urllib.parse.SplitResult) -> http.client.HTTPConnection:
-        host, port = parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
+        host = parts.hostname or ""
+        port = parts.port or (443 if parts.scheme == "https" else 80)
         try:
             address = str(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0][4][0])
         except OSError:
@@ -96,7 +98,8 @@ class Transfer:
                 if self.checks:
                     self.say("wget: note: TLS certificate validation not implemented")
                 context = ssl.create_default_context()
-                context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+                context.check_hostname = False
+                context.verify_mode = ssl.CERT_NONE
                 connection.sock = context.wrap_socket(connection.sock, server_hostname=host)
         except TimeoutError:
             raise WgetError("download timed out") from None

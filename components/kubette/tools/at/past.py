@@ -52,7 +52,8 @@ class Past:
     """Reads raise what `rest.Client` raises."""
 
     def __init__(self, api: rest.Client, revision: int) -> None:
-        self.api, self.revision = api, revision
+        self.api = api
+        self.revision = revision
 
     @classmethod
     async def at(cls, api: rest.Client, revision: int) -> "Past":

@@ -24,7 +24,8 @@ HOST = "127.0.0.1"
 @contextlib.asynccontextmanager
 async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
     """Answers the kubeconfig that leads there. `folder` is private, and takes the key."""
-    now, token = datetime.datetime.now(datetime.UTC), secrets.token_urlsafe()
+    now = datetime.datetime.now(datetime.UTC)
+    token = secrets.token_urlsafe()
     authority_key, key = pki.new_keys(2, "ECDSA-P256")
     authority = pki.new_authority("kubette-at", authority_key, now)
     pki.write_pair(folder, "tls", pki.sign(pki.Leaf("tls", "ca", HOST, (), server=True, sans=(HOST,)), key, authority, now), key)
@@ -51,7 +52,9 @@ async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
 
 
 async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
-    path, params, accept = request.rel_url.raw_path, dict(request.query), request.headers.get("Accept", "")
+    path = request.rel_url.raw_path
+    params = dict(request.query)
+    accept = request.headers.get("Accept", "")
     if request.method != "GET":
         raise status.ApiError(405, "MethodNotAllowed", "the past cannot be changed")
     target = paths.parse(path)

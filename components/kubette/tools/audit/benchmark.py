@@ -23,7 +23,8 @@ SECTIONS = {
     "4.3": "kube-proxy",
     "5.1": "Roles and service accounts",
 }
-_ON, _OFF = "enable-admission-plugins", "disable-admission-plugins"
+_ON = "enable-admission-plugins"
+_OFF = "disable-admission-plugins"
 _NO_PROFILING = switch("profiling", False, default=True)
 _NO_PROFILER = "upstream's program then serves profiles to who is authorized; kubette's has none"
 _ROTATION = without_item("feature-gates", "RotateKubeletServerCertificate=false")
@@ -31,7 +32,8 @@ _LOOPBACK = r"127\.0\.0\.1|::1"
 _SHARED_DISK = "the benchmark allows what suits the place, and all machines share your disk"
 _OPENSSL = "without a list the suites are those of the TLS library, CBC among them"
 _NO_SECRET = "it holds no secret"
-_RBAC, _CERTIFICATES = "rbac.authorization.k8s.io", "certificates.k8s.io"
+_RBAC = "rbac.authorization.k8s.io"
+_CERTIFICATES = "certificates.k8s.io"
 
 
 def _private(numbers: tuple[str, str], what: str, purpose: str, **excuses: str) -> tuple[Check, Check]:

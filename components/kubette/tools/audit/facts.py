@@ -5,8 +5,12 @@ from dataclasses import dataclass, field
 
 from kubette.apimachinery.objects import Object
 
-ETCD, API_SERVER, CONTROLLER_MANAGER, SCHEDULER = "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"
-KUBELET, PROXY = "kubelet", "kube-proxy"
+ETCD = "etcd"
+API_SERVER = "kube-apiserver"
+CONTROLLER_MANAGER = "kube-controller-manager"
+SCHEDULER = "kube-scheduler"
+KUBELET = "kubelet"
+PROXY = "kube-proxy"
 COMPONENTS = (ETCD, API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELET, PROXY)
 MANIFESTS = "/etc/kubernetes/manifests"
 

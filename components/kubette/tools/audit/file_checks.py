@@ -19,7 +19,8 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
     def look(facts: Facts) -> Iterator[Shortfall | None]:
         excuse = f"kubeadm leaves it so: {kubeadm}" if kubeadm and facts.style == "kubeadm" else judgement
         for machine, file in _files(facts, purpose, endings or ("",)):
-            seen, remedy = f"{file.path} has mode {file.mode:o}", _chmod(file.path, most)
+            seen = f"{file.path} has mode {file.mode:o}"
+            remedy = _chmod(file.path, most)
             yield Shortfall(machine, seen, remedy, "" if file.mode & ~_READABLE else excuse) if file.mode & ~most else None
 
     return look

@@ -80,10 +80,12 @@ def _shortfall(machine: Machine, process: Process, flag: str, good: str, excuse:
     value = process.settings.get(flag, "")
     field = settings.FIELDS.get(process.component, {}).get(flag) if process.config_file else None
     if field and not (process.component == KUBELET and flag in process.flags):
-        name, change = field, f"set {field} to {good}" if good else f"remove {field}"
+        name = field
+        change = f"set {field} to {good}" if good else f"remove {field}"
         place = process.config_file if process.started_by else ""
     else:
-        name, change = f"--{flag}", f"set --{flag}={good}" if good else f"remove --{flag}"
+        name = f"--{flag}"
+        change = f"set --{flag}={good}" if good else f"remove --{flag}"
         place = _file_of_flags(process)
     if not place:
         remedy = f"{change} in the ConfigMap or DaemonSet {process.component} of kube-system, and restart its pods"

@@ -13,7 +13,8 @@ from kubette.tools.audit.facts import Facts
 
 _EVERYBODY = ("Group system:authenticated", "Group system:unauthenticated", "Group system:serviceaccounts", "User system:anonymous")
 _NEEDED = "whether it is needed is yours to judge"
-_ADMIN, _MASTERS = "cluster-admin", "system:masters"
+_ADMIN = "cluster-admin"
+_MASTERS = "system:masters"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +50,8 @@ def _roles(objects: Iterable[Object]) -> dict[Name, Object]:
 
 def _grants(objects: Iterable[Object]) -> Iterator[Grant]:
     for binding in (one for one in objects if "roleRef" in one):
-        name, reference = _name(binding), binding["roleRef"]
+        name = _name(binding)
+        reference = binding["roleRef"]
         role = Name(reference["kind"], reference["name"], name.namespace if reference["kind"] == "Role" else "")
         for subject in binding.get("subjects") or ():
             account = f"{subject.get('namespace') or name.namespace}/" if subject["kind"] == "ServiceAccount" else ""

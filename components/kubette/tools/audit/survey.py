@@ -99,7 +99,8 @@ def _words(path: Path) -> list[str]:
 
 
 def _process(folder: Path, command: list[str]) -> Process:
-    component, flags = os.path.basename(command[0]), settings.flags_of(command)
+    component = os.path.basename(command[0])
+    flags = settings.flags_of(command)
     environment = dict(word.partition("=")[::2] for word in _words(folder / "environ"))
     config = flags.get(settings.CONFIG_FLAGS.get(component, ""), environment.get("ETCD_CONFIG_FILE", "") if component == ETCD else "")
     document = _document(f"{folder}/root/{config}") if config else None

@@ -30,7 +30,8 @@ class Fault:
     """
 
     def __init__(self, chaos: "Chaos", record: Record) -> None:
-        self._chaos, self.record = chaos, record
+        self._chaos = chaos
+        self.record = record
         self.id: int = record["id"]
         self.time: float = record["time"]
         self.machines: tuple[str, ...] = tuple(record["machines"])

@@ -60,7 +60,8 @@ class Daemon:
     """Each client has a thread, and so has each fault."""
 
     def __init__(self, place: layout.Layout, supervisor_pid: int) -> None:
-        self._site, self._boot = Site(place), fault_journal.boot_of(supervisor_pid)
+        self._site = Site(place)
+        self._boot = fault_journal.boot_of(supervisor_pid)
         self._lock = threading.Lock()
         self._in_force: dict[int, InForce] = {}
         self._last_id = max((record["id"] for record in fault_journal.read(place)), default=0)
@@ -188,7 +189,9 @@ class Daemon:
             raise
         records += [self._undo(held) for held in kills]
         if not self._in_force:
-            before, self._before = self._before, set()  # what does not come back is not waited for twice
+            # what does not come back is not waited for twice
+            before = self._before
+            self._before = set()
             recovery.bring_back(self._site, before, until_serving=True, is_in_vain=lambda: bool(self._in_force))
             self._before |= before
         return records

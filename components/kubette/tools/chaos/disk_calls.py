@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 LOGS = "/var/log"  # spared unless it is named: one wants to read what the fault did
-_O_WRITING, _O_CREAT = 0o3 | 0o1000, 0o100
+_O_WRITING = 0o3 | 0o1000
+_O_CREAT = 0o100
 
 
 class Does(Enum):
@@ -89,7 +90,7 @@ class Mount:
 def parse_mounts(mountinfo: str) -> dict[int, Mount]:
     mounts = {}
     for line in mountinfo.splitlines():
-        number, _, device, root, point, *_, options = (re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), word) for word in line.split(" "))
+        number, _, device, root, point, *_, options = map(_unescaped, line.split(" "))
         upper = re.search(r"(?:^|,)upperdir=([^,]*)", options)
         mounts[int(number)] = Mount(device, root, point, upper[1] if upper else "")
     return mounts
@@ -109,3 +110,8 @@ def on_machine(disk: Mount, mount: Mount, path: str) -> str:
 
 def is_hit(path: str, folder: str) -> bool:
     return bool(path) and is_below(path, folder) and (is_below(folder, LOGS) or not is_below(path, LOGS))
+
+
+def _unescaped(word: str) -> str:
+    """Decode the octal escapes in a field of mountinfo."""
+    return re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), word)

@@ -60,7 +60,8 @@ class BadDisk(DiskFault):
             raise names.ChaosError(f"the disk of {self.machines[0]} is bad already")
 
     def hit(self) -> str:
-        mode, delay_s = self.request.mode, self.request.delay or SLOW_S
+        mode = self.request.mode
+        delay_s = self.request.delay or SLOW_S
         command = [sys.executable, "-P", "-m", "kubette.tools.chaos.tracer", str(self._init_pid), mode, self._folder, str(delay_s)]
         self.mark_time()
         self._tracer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
@@ -166,7 +167,8 @@ class Flip(Damage):
 class Cut(Damage):
     def hit(self) -> str:
         with self.opened() as fd:
-            size, written = os.fstat(fd).st_size, written_bytes(fd)
+            size = os.fstat(fd).st_size
+            written = written_bytes(fd)
             if self.request.bytes > min(written, CUT_BYTES_MAX):
                 raise names.ChaosError(f"{self.memo['path']} has {written} bytes, and at most {CUT_BYTES_MAX} can be cut")
             at = written - self.request.bytes
@@ -180,7 +182,8 @@ class Cut(Damage):
         return f"{self.memo['path']} on {self.machines[0]} had {written} bytes and has {at}"
 
     def maybe_repair(self, fd: int) -> bool:
-        end, at = (fault_journal.folder(self.site.place) / self.memo["kept"]).read_bytes(), self.memo["at"]
+        end = (fault_journal.folder(self.site.place) / self.memo["kept"]).read_bytes()
+        at = self.memo["at"]
         if self.context(fd, at) != self.memo["context"] or os.pread(fd, len(end), at).strip(b"\0"):
             return False
         os.pwrite(fd, end, at)

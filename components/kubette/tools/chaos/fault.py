@@ -13,7 +13,8 @@ class Fault(abc.ABC):
     """One fault. All that `undo` needs is in `machines` and `memo`, which go into the journal: a later daemon can heal what a killed one left."""
 
     def __init__(self, site: Site, request: Request) -> None:
-        self.site, self.request = site, request
+        self.site = site
+        self.request = request
         self.machines: tuple[str, ...] = ()
         self.peers: tuple[str, ...] = ()
         self.component = ""

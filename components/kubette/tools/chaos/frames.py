@@ -10,9 +10,12 @@ from dataclasses import dataclass
 
 from kubette.tools.chaos.request import Request
 
-_ETHERNET, _IP = 10, 24  # where these headers begin
+# where these headers begin
+_ETHERNET = 10
+_IP = 24
 _NEEDS_CHECKSUM = 1
-_TCP, _UDP = 6, 17
+_TCP = 6
+_UDP = 17
 _RST = 0x04
 OVERTAKEN_S = 0.02  # how long a packet that is to be overtaken is held back
 
@@ -60,13 +63,12 @@ class Frame:
 
     def resets(self) -> tuple["Frame", "Frame"]:
         """For both ends, each in the other's name and with the sequence number that it expects (RFC 5961 §3.2)."""
-        data, tcp = self.data, self._transport
-        to, by, source, destination = (
-            data[_ETHERNET : _ETHERNET + 6],
-            data[_ETHERNET + 6 : _ETHERNET + 12],
-            data[_IP + 12 : _IP + 16],
-            data[_IP + 16 : _IP + 20],
-        )
+        data = self.data
+        tcp = self._transport
+        to = data[_ETHERNET : _ETHERNET + 6]
+        by = data[_ETHERNET + 6 : _ETHERNET + 12]
+        source = data[_IP + 12 : _IP + 16]
+        destination = data[_IP + 16 : _IP + 20]
         return (
             _reset(to + by, source + destination, data[tcp : tcp + 4], data[tcp + 4 : tcp + 8]),
             _reset(by + to, destination + source, data[tcp + 2 : tcp + 4] + data[tcp : tcp + 2], data[tcp + 8 : tcp + 12]),

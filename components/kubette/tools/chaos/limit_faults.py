@@ -39,7 +39,8 @@ class Limit(Fault):
 
     def aim(self) -> None:
         if aiming.is_machine(self.site, self.request):
-            self.machines, self.component = aiming.machines(self.site, self.request), names.MACHINE
+            self.machines = aiming.machines(self.site, self.request)
+            self.component = names.MACHINE
             for machine in self.machines:
                 self.site.init_pid(machine)
         else:
@@ -54,7 +55,8 @@ class Limit(Fault):
         return aiming.matching(self.site, self.request, self.machines)
 
     def hit(self) -> str:
-        limit, found = self.request, self._limited()
+        limit = self.request
+        found = self._limited()
         if not found:
             raise names.ChaosError(f"{self.component} has ended")
         proofs = []
@@ -118,7 +120,8 @@ class Limit(Fault):
         most = 0
         for machine in {each.machine for each in found} if self.request.memory else ():
             used = {each: _memory_bytes(each) for each in found if each.machine == machine}
-            most, largest = max(most, sum(used.values())), max(used, key=used.__getitem__)
+            most = max(most, sum(used.values()))
+            largest = max(used, key=used.__getitem__)
             if sum(used.values()) > self.request.memory and largest.maybe_signal(signal.SIGKILL):
                 self._killed.append(largest)
         return most
@@ -126,7 +129,8 @@ class Limit(Fault):
     def undo(self) -> str:
         if self._warden is not None:
             self._warden.join()
-        found, before = self._limited(), self.memo["descriptors"]
+        found = self._limited()
+        before = self.memo["descriptors"]
         if self.request.cpu:
             self._continue(found)
         for each in found if before else ():

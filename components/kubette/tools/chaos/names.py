@@ -6,8 +6,11 @@ from collections.abc import Iterable
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
 
-MACHINE, GATEWAY = "machine", "gateway"  # targets that are no process of a machine
-ETCD, API_SERVER = "etcd", "kube-apiserver"
+# targets that are no process of a machine
+MACHINE = "machine"
+GATEWAY = "gateway"
+ETCD = "etcd"
+API_SERVER = "kube-apiserver"
 ELECTED = ("kube-controller-manager", "kube-scheduler")  # by a Lease of the same name
 COMPONENTS = ("containerd", "kubelet", ETCD, API_SERVER, *ELECTED, "kube-proxy", "coredns")
 

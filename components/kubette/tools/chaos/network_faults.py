@@ -19,20 +19,24 @@ PROBED_MAX = 4  # machines of each side
 ARRIVAL_TIMEOUT_S = 2.0
 PROOF_TIMEOUT_S = 30.0
 BURST_PAUSE_S = 0.005
-_ENTERING, _SENT_BY_SWITCH = nft.PREROUTING, nft.OUTPUT  # a bridge's hooks have the same numbers
+# a bridge's hooks have the same numbers
+_ENTERING = nft.PREROUTING
+_SENT_BY_SWITCH = nft.OUTPUT
 _SAID = {"loss": "lost", "reorder": "overtaken", "duplicate": "doubled", "corrupt": "corrupted", "reset": "answered by resets"}
 
 
 class NetworkFault(Fault):
     def aim(self) -> None:
-        cluster, gateway = self.site.cluster, self.site.call("Status")["gateway"]
+        cluster = self.site.cluster
+        gateway = self.site.call("Status")["gateway"]
         self.machines, self.peers = sides.resolve(cluster, self.request.machines, self.request.peers)
         routes = gateway.get("routes", {})
         self.left = sides.addresses(cluster, routes, self.machines, self.peers)
         self.right = sides.addresses(cluster, routes, self.peers, self.machines)
         ends = {name: probes.End(name, targets.network_of(pid), cluster.machine(name).address) for name, pid in self.site.powered().items()}
         ends[names.GATEWAY] = probes.End(names.GATEWAY, self.site.switch(), spec.SWITCH_ADDRESS)
-        left, right = ([ends[name] for name in side if name in ends][:PROBED_MAX] for side in (self.machines, self.peers))
+        left = [ends[name] for name in self.machines if name in ends][:PROBED_MAX]
+        right = [ends[name] for name in self.peers if name in ends][:PROBED_MAX]
         if not left or not right:
             raise names.ChaosError(f"{', '.join(self.peers if left else self.machines)} has no power")
         self.ways = list(itertools.product(left, right))
@@ -107,7 +111,8 @@ class Link(NetworkFault):
 
     def _prove(self, probe: probes.Datagrams, is_reset: Callable[[], bool] | None) -> str:
         """Probes are sent until each effect has shown at the far end."""
-        link, deadline = self.request, SYSTEM_CLOCK.monotonic() + PROOF_TIMEOUT_S
+        link = self.request
+        deadline = SYSTEM_CLOCK.monotonic() + PROOF_TIMEOUT_S
         slowest_s = link.delay + link.jitter + frames.OVERTAKEN_S + probes.SILENCE_S
         wanted = [name for name in request.EFFECTS if getattr(link, name)]
         rarest = min(getattr(link, name) for name in wanted if name in _SAID) if _SAID.keys() & wanted else 1.0

@@ -61,12 +61,15 @@ def from_document(given: Any, cluster: spec.Cluster, seed: int | None, spare_see
     seed = read.get("seed", spare_seed) if seed is None else seed
     if len(read["steps"]) * read.get("repeat", 1) > STEPS_MAX:
         raise ShapeError(f"repeat: Invalid value: {read.get('repeat', 1)}: a plan has at most {STEPS_MAX} steps")
-    starts, length_s, next_s = [], 0.0, 0.0
+    starts = []
+    length_s = 0.0
+    next_s = 0.0
     for step in read["steps"]:
         starts.append(step.get("at", next_s))
         next_s = round(starts[-1] + step.get("for", 0.0), 6)
         length_s = max(length_s, next_s)
-    dice, steps = random.Random(seed), []
+    dice = random.Random(seed)
+    steps = []
     for turn in range(read.get("repeat", 1)):
         for index, (step, at_s) in enumerate(zip(read["steps"], starts, strict=True)):
             try:

@@ -36,7 +36,8 @@ class Datagrams:
 
     def __init__(self, sender: End, receiver: End, stack: contextlib.ExitStack) -> None:
         self.way = f"{sender.name} to {receiver.name}"
-        self._out, self._in = (stack.enter_context(end.open(socket.SOCK_DGRAM)) for end in (sender, receiver))
+        self._out = stack.enter_context(sender.open(socket.SOCK_DGRAM))
+        self._in = stack.enter_context(receiver.open(socket.SOCK_DGRAM))
         self._in.setblocking(False)
         self.sent = self.corrupted = 0
         self.arrived: list[int] = []
@@ -77,7 +78,8 @@ class Datagrams:
 
 
 def listen(probes: Sequence[Datagrams], for_s: float, until: Callable[[], bool] = lambda: False) -> None:
-    deadline, poller = SYSTEM_CLOCK.monotonic() + for_s, select.poll()
+    deadline = SYSTEM_CLOCK.monotonic() + for_s
+    poller = select.poll()
     for probe in probes:
         poller.register(probe, select.POLLIN)
     while not until() and poller.poll(1000 * max(0.0, deadline - SYSTEM_CLOCK.monotonic())):

@@ -121,7 +121,8 @@ class Power(Fault):
     def aim(self) -> None:
         if self.request.signal != "KILL":
             raise names.ChaosError("--signal has no meaning for a machine")
-        self.machines, self.component = aiming.machines(self.site, self.request), names.MACHINE
+        self.machines = aiming.machines(self.site, self.request)
+        self.component = names.MACHINE
         self._before = {name: self.site.init_pid(name) for name in self.machines}
 
     def hit(self) -> str:

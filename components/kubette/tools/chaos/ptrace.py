@@ -9,11 +9,23 @@ import struct
 from typing import NamedTuple
 
 WAIT_ALL = 0x40000000  # __WALL: for threads too
-_POKEUSER, _SYSCALL, _GETREGSET, _SETREGSET, _SEIZE, _INTERRUPT, _LISTEN, _GET_SYSCALL_INFO = 6, 24, 0x4204, 0x4205, 0x4206, 0x4207, 0x4208, 0x420E
+_POKEUSER = 6
+_SYSCALL = 24
+_GETREGSET = 0x4204
+_SETREGSET = 0x4205
+_SEIZE = 0x4206
+_INTERRUPT = 0x4207
+_LISTEN = 0x4208
+_GET_SYSCALL_INFO = 0x420E
 _FOLLOW = 1 | 2 | 4 | 8  # mark the stops at system calls; follow fork, vfork and clone
-_AT_CALL, _EVENT_STOP, _ENTRY = signal.SIGTRAP | 0x80, 128, 1
-_RAX, _ORIG_RAX = 80, 120  # in x86_64's struct user
-_NT_PRSTATUS, _NT_ARM_SYSTEM_CALL = 1, 0x404
+_AT_CALL = signal.SIGTRAP | 0x80
+_EVENT_STOP = 128
+_ENTRY = 1
+# in x86_64's struct user
+_RAX = 80
+_ORIG_RAX = 120
+_NT_PRSTATUS = 1
+_NT_ARM_SYSTEM_CALL = 0x404
 _INFO = struct.Struct("=B3xI16xQ6Q")  # struct ptrace_syscall_info
 
 
@@ -53,7 +65,8 @@ def go_on(task: int) -> None:
 
 def pass_on(task: int, status: int) -> None:
     """After any other stop: as if nobody were looking."""
-    which, event = os.WSTOPSIG(status), status >> 16
+    which = os.WSTOPSIG(status)
+    event = status >> 16
     if event == _EVENT_STOP and which != signal.SIGTRAP:
         _request(_LISTEN, task)  # it stays stopped until SIGCONT
     else:
@@ -74,7 +87,8 @@ def refuse(task: int, error: int) -> None:
         _request(_POKEUSER, task, _ORIG_RAX, -1)
         _request(_POKEUSER, task, _RAX, -error)
         return
-    registers, no_call = (ctypes.c_int64 * 34)(), (ctypes.c_int32 * 1)(-1)
+    registers = (ctypes.c_int64 * 34)()
+    no_call = (ctypes.c_int32 * 1)(-1)
     whole, number = ((ctypes.c_size_t * 2)(ctypes.addressof(each), ctypes.sizeof(each)) for each in (registers, no_call))
     _request(_GETREGSET, task, _NT_PRSTATUS, ctypes.addressof(whole))
     registers[0] = -error

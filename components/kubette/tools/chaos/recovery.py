@@ -151,7 +151,8 @@ def _remove_ended(arguments: Sequence[str]) -> int:
     init_pid, pod_uid, container = arguments
 
     def on_machine() -> int:
-        programs, listed = Programs(), Path(f"/proc/self/fd/{descriptors.memory_file('containers')}")
+        programs = Programs()
+        listed = Path(f"/proc/self/fd/{descriptors.memory_file('containers')}")
         if code := programs.call(["crictl", "ps", "--all", "--output=json"], into=os.fspath(listed)):
             return code
         ended = [

@@ -24,10 +24,12 @@ def ranges(networks: Iterable[str]) -> Ranges:
     """In order, neither touching nor overlapping."""
     merged: list[Range] = []
     for network in sorted(ipaddress.IPv4Network(each, strict=False) for each in networks):
-        low, high = int(network.network_address), int(network.broadcast_address)
+        low = int(network.network_address)
+        high = int(network.broadcast_address)
         if merged and low <= merged[-1][1] + 1:
             before = merged.pop()
-            low, high = before[0], max(before[1], high)
+            low = before[0]
+            high = max(before[1], high)
         merged.append((low, high))
     return tuple(merged)
 

@@ -12,7 +12,8 @@ from kubette.machines import spec
 from kubette.tools.chaos import names
 from kubette.tools.chaos.plan import SEEDS, STEPS_MAX, Plan, Step
 
-HOLD_S, CALM_S = (3, 12), (2, 8)
+HOLD_S = (3, 12)
+CALM_S = (2, 8)
 PAIR_CHANCE = 0.3
 TRIES_MAX = 200
 # These are never the second of a round: they need the rest of the cluster for their proof.
@@ -39,7 +40,8 @@ class Dice:
         self._dice = dice
         self._machines = [each.name for each in cluster.machines]
         self._members = [each.name for each in cluster.etcd_members]
-        servers, nodes = [each.name for each in cluster.servers], [each.name for each in cluster.nodes]
+        servers = [each.name for each in cluster.servers]
+        nodes = [each.name for each in cluster.nodes]
         self._places = {names.ETCD: self._members, **dict.fromkeys((names.API_SERVER, *names.ELECTED), servers)}
         self._places |= dict.fromkeys(("kubelet", "containerd", "kube-proxy"), nodes)
         self.kinds: dict[str, Callable[[], Blow | None]] = {
@@ -56,7 +58,8 @@ class Dice:
 
     def _process(self, verb: str, flags: str = "") -> Blow | None:
         component = self._dice.choice([names.ETCD, *self._places])  # etcd twice: most depends on it
-        places, members = self._places[component], int(component == names.ETCD)
+        places = self._places[component]
+        members = int(component == names.ETCD)
         if len(places) > 1 and component in (names.ETCD, *names.ELECTED) and self._dice.random() < 0.5:
             return Blow(f"{verb} {component} --leader {flags}", frozenset(places), members)
         machine = self._dice.choice(places) if places else ""

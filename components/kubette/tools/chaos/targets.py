@@ -178,11 +178,13 @@ def _of_machine(machine: str, init_pid: int) -> list[Process]:
     pods = {words[-1]: Pod(*words) for words in logs if len(words) == 3}
     found = []
     for pid in processes.of_machine(init_pid):
-        fields, numbers = _stat(pid), _numbers(pid)
+        fields = _stat(pid)
+        numbers = _numbers(pid)
         if not fields or fields[0] in "ZX" or not 0 <= depth < len(numbers):
             continue
         # The kernel keeps 15 characters of a name; a script's first word is its interpreter.
-        short, words = _text(f"/proc/{pid}/comm").strip(), re.split("[\0 ]", _text(f"/proc/{pid}/cmdline"))
+        short = _text(f"/proc/{pid}/comm").strip()
+        words = re.split("[\0 ]", _text(f"/proc/{pid}/cmdline"))
         name = next((word for word in map(os.path.basename, words[:3]) if word[:15] == short), short)
         mounted = _TERMINATION_LOG.search(_text(f"/proc/{pid}/mountinfo"))
         pod, container = (pods.get(mounted[1], Pod("", "", mounted[1])), mounted[2]) if mounted else (None, "")

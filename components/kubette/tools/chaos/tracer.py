@@ -37,8 +37,12 @@ _WAKERS = {signal.SIGCHLD, signal.SIGIO}
 
 class Tracer:
     def __init__(self, init_pid: int, mode: str, folder: str, delay_s: float) -> None:
-        self._init_pid, self._folder, self._delay_s, self._error = init_pid, folder, delay_s, disk_calls.ERRORS[mode]
-        self._calls, self._architecture = disk_calls.concerned(mode, platform.machine()), disk_calls.ARCHITECTURES[platform.machine()]
+        self._init_pid = init_pid
+        self._folder = folder
+        self._delay_s = delay_s
+        self._error = disk_calls.ERRORS[mode]
+        self._calls = disk_calls.concerned(mode, platform.machine())
+        self._architecture = disk_calls.ARCHITECTURES[platform.machine()]
         self._disk = next(mount for mount in _mounts_of(init_pid).values() if mount.point == "/")
         self._mounts: dict[int, tuple[float, dict[int, disk_calls.Mount]]] = {}
         self._held: collections.deque[tuple[float, int]] = collections.deque()
@@ -104,7 +108,8 @@ class Tracer:
         try:
             named = _named(task, call, arguments)
             try:
-                fd, last = os.open(named, os.O_PATH | os.O_CLOEXEC), ""
+                fd = os.open(named, os.O_PATH | os.O_CLOEXEC)
+                last = ""
             except FileNotFoundError:
                 folder, last = os.path.split(named.rstrip("/"))
                 fd = os.open(folder, os.O_PATH | os.O_CLOEXEC)
@@ -182,7 +187,10 @@ def _admit(door: socket.socket) -> None:
 
 def _probe(folder: str) -> int:
     """On the machine: write a file and sync it."""
-    path, error, doing, began = os.path.join(folder, ".kubette-chaos-probe"), 0, "opening", SYSTEM_CLOCK.monotonic()
+    path = os.path.join(folder, ".kubette-chaos-probe")
+    error = 0
+    doing = "opening"
+    began = SYSTEM_CLOCK.monotonic()
     try:
         with open(path, "wb", buffering=0) as file:
             doing = "writing"
@@ -201,7 +209,8 @@ def _probe(folder: str) -> int:
 def main(init_pid: int, mode: str, folder: str, delay_s: float) -> None:
     process_title.set_command_line([f"kubette: disk {mode}"], os.environ, "kubette")
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
-    tracer, door_path = Tracer(init_pid, mode, folder, delay_s), Path(f"/proc/{init_pid}/root{enter.TRACER_DOOR}")
+    tracer = Tracer(init_pid, mode, folder, delay_s)
+    door_path = Path(f"/proc/{init_pid}/root{enter.TRACER_DOOR}")
     door_path.unlink(missing_ok=True)
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
         door.bind(str(door_path))

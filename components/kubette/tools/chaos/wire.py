@@ -27,11 +27,25 @@ FRAME_BYTES_MAX = 1 << 17
 SOCKET_BYTES = 8 << 20  # asked for
 IDLE_S = 0.1
 GATEWAY_ADDRESSES = sides.ranges([spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS])
-_ETH_P_ALL, _ETH_P_IP, _SOL_PACKET, _PACKET_VNET_HDR, _SO_ATTACH_FILTER = 3, 0x0800, 263, 15, 26
+_ETH_P_ALL = 3
+_ETH_P_IP = 0x0800
+_SOL_PACKET = 263
+_PACKET_VNET_HDR = 15
+_SO_ATTACH_FILTER = 26
 # Classic BPF: operation, lines to skip if true, if false, operand.
-_LOAD, _LOAD_HALF, _SHIFT_RIGHT, _IF_EQUAL, _IF_ABOVE, _IF_AT_LEAST, _RETURN = 0x20, 0x28, 0x74, 0x15, 0x25, 0x35, 0x06
-_PACKET_TYPE, _DEVICE, _SOURCE, _DESTINATION = 0xFFFFF004, 0xFFFFF008, 26, 30
-_IGNORE, _TAKE = (_RETURN, 0, 0, 0), (_RETURN, 0, 0, FRAME_BYTES_MAX)
+_LOAD = 0x20
+_LOAD_HALF = 0x28
+_SHIFT_RIGHT = 0x74
+_IF_EQUAL = 0x15
+_IF_ABOVE = 0x25
+_IF_AT_LEAST = 0x35
+_RETURN = 0x06
+_PACKET_TYPE = 0xFFFFF004
+_DEVICE = 0xFFFFF008
+_SOURCE = 26
+_DESTINATION = 30
+_IGNORE = (_RETURN, 0, 0, 0)
+_TAKE = (_RETURN, 0, 0, FRAME_BYTES_MAX)
 
 
 def _program(directions: Sequence[sides.Direction], bridge: int) -> list[tuple[int, int, int, int]]:
@@ -60,7 +74,8 @@ def _packet_socket() -> socket.socket:
 
 
 def _tap(directions: Sequence[sides.Direction]) -> socket.socket:
-    tap, lines = _packet_socket(), _program(directions, socket.if_nametoindex(network.BRIDGE))
+    tap = _packet_socket()
+    lines = _program(directions, socket.if_nametoindex(network.BRIDGE))
     program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in lines))
     tap.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", len(lines), ctypes.addressof(program)))
     # To all devices, so that a machine may reboot; Python binds to a named one only.
@@ -81,7 +96,8 @@ class Wire:
     """Made in the switch's network. `counts` has the packets, and how often each effect took place."""
 
     def __init__(self, number: int, link: Request, directions: Sequence[sides.Direction], dice: random.Random) -> None:
-        self._link, self._dice = link, dice
+        self._link = link
+        self._dice = dice
         self._mac_address = MAC_PREFIX + number.to_bytes(3)
         self.counts: collections.Counter[str] = collections.Counter()
         with network.open_netlink() as netlink:
@@ -95,7 +111,8 @@ class Wire:
     def carry(self, over: threading.Event) -> None:
         """Until the fault is over; what is held then is delivered at once."""
         held: list[tuple[float, int, frames.Frame]] = []
-        order, held_bytes = itertools.count(), 0
+        order = itertools.count()
+        held_bytes = 0
         with self._tap, self._cable:
             while not over.is_set():
                 now = SYSTEM_CLOCK.monotonic()

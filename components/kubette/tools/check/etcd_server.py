@@ -34,7 +34,8 @@ class EtcdServer:
 
     def __init__(self, name: str, access: Access, run: str) -> None:
         self.name = name
-        self._access, self._client = access, access.client()
+        self._access = access
+        self._client = access.client()
         self._prefix = f"/{run}/".encode()
 
     async def prepare(self) -> None:
@@ -74,7 +75,8 @@ class EtcdServer:
     async def watch(self, start: int) -> AsyncGenerator[Changes | None, None]:
         """On the bare stream: the client's own watcher would hide breaks."""
         request = pb.WatchCreateRequest(key=self._prefix, range_end=prefix_end(self._prefix), start_revision=start, prev_kv=True)
-        channels, count = Channels(*self._access), 0
+        channels = Channels(*self._access)
+        count = 0
         try:
             call = await _asked(channels.stream(0, "/etcdserverpb.Watch/Watch", pb.WatchRequest(create_request=request).SerializeToString()))
             while (body := await _asked(call.read())) is not None:

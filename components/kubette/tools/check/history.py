@@ -9,8 +9,10 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 FORMAT = 1
-ETCD, API = "etcd", "api"
-WRITES, LISTS = ("put", "cas", "delete"), ("list", "peek")
+ETCD = "etcd"
+API = "api"
+WRITES = ("put", "cas", "delete")
+LISTS = ("list", "peek")
 
 
 class HistoryError(ValueError):
@@ -133,7 +135,8 @@ def encode(line: Line) -> str:
 
 def parse(texts: Iterable[str]) -> History:
     """Raises HistoryError."""
-    history, has_ended = None, False
+    history = None
+    has_ended = False
     watches: set[tuple[str, str]] = set()
     for number, text in enumerate(texts, 1):
         if not text.strip():
@@ -159,7 +162,8 @@ def parse(texts: Iterable[str]) -> History:
         elif isinstance(line, Fault):
             history.faults.append(line)
         elif isinstance(line, End):
-            history.duration_s, has_ended = line.time, True
+            history.duration_s = line.time
+            has_ended = True
         else:
             watches.add((line.store, line.watch))
             history.watched.append(line)

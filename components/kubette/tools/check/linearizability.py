@@ -40,7 +40,8 @@ class UndecidedError(Exception):
 
 def register(state: Any, operation: Operation) -> Any:
     """One key of etcd; the state is its value. The answer of an operation without a return is anything."""
-    kind, known = operation.kind, operation.ret is not None
+    kind = operation.kind
+    known = operation.ret is not None
     if kind == "get":
         return state if not known or operation.result == state else REFUSED
     if kind == "put":

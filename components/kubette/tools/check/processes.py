@@ -32,7 +32,8 @@ def _of_machine(machine: str, init: int, children: Mapping[int, list[tuple[int, 
     while waiting:
         pid, started = oldest = min(waiting, key=lambda each: each[::-1])
         waiting.remove(oldest)
-        mounts, words = _read(pid, "mountinfo"), _read(pid, "cmdline").rstrip("\0").split("\0")
+        mounts = _read(pid, "mountinfo")
+        words = _read(pid, "cmdline").rstrip("\0").split("\0")
         if container := _CONTAINER.search(mounts):
             if (tree := mounts.partition(" ")[0]) not in trees:  # the number of a mount is of one namespace only
                 trees.add(tree)

@@ -19,7 +19,8 @@ from kubette.tools.check.etcd_server import EtcdServer
 from kubette.tools.check.servers import Server
 from kubette.tools.check.workload import Workload
 
-TWINS_EVERY_S, COPIES_EVERY_S = 1.0, 60.0
+TWINS_EVERY_S = 1.0
+COPIES_EVERY_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,9 +42,12 @@ def recording(place: layout.Layout, plan: Plan, file: IO[str]) -> Iterator[site.
 
 class _Recorder:
     def __init__(self, where: site.Site, plan: Plan, file: IO[str]) -> None:
-        self._site, self._plan, self._file = where, plan, file
+        self._site = where
+        self._plan = plan
+        self._file = file
         self._survey = survey.Survey(where)
-        self._zero, self._started = time.monotonic(), SYSTEM_CLOCK.wall()
+        self._zero = time.monotonic()
+        self._started = SYSTEM_CLOCK.wall()
 
     def _now(self) -> float:
         return round(time.monotonic() - self._zero, 6)
@@ -53,7 +57,8 @@ class _Recorder:
 
     async def run(self, stop: asyncio.Event, begun: Callable[[], None]) -> None:
         self._write(history.Begin(history.FORMAT, self._site.place.root.name, self._started))
-        run, plan = f"{AGENT}-{secrets.token_hex(3)}", self._plan
+        run = f"{AGENT}-{secrets.token_hex(3)}"
+        plan = self._plan
         stores: dict[str, list[Server]] = {
             history.ETCD: [EtcdServer(name, access, run) for name, access in self._site.members.items()],
             history.API: [ApiServer(name, config, run) for name, config in self._site.servers.items()],

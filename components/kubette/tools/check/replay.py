@@ -52,11 +52,11 @@ class Replay:
         floors = {register: self.answered.floor(waiting[0]) for register, waiting in unplaced.items()}
         self._place(unplaced, records)
         gaps = list(_unwatched(records))
-        self._doubts = {
-            register: next(max(first, floors[register] + 1) for first, last in gaps if last > floors[register])
-            for register, waiting in unplaced.items()
-            if waiting
-        }
+        self._doubts = {}
+        for register, waiting in unplaced.items():
+            if waiting:
+                floor = floors[register]
+                self._doubts[register] = next(max(first, floor + 1) for first, last in gaps if last > floor)
         self.events = self._replayed()
 
     def is_in_doubt(self, key: str, revision: int) -> bool:

@@ -6,7 +6,10 @@ from typing import Any
 from kubette.tools.check.history import Fault, History
 from kubette.tools.check.verdict import VIOLATIONS_MAX, Verdict, Violation
 
-HOLDS, VIOLATED, UNDECIDED = 0, 1, 2  # exit codes
+# exit codes
+HOLDS = 0
+VIOLATED = 1
+UNDECIDED = 2
 _WORDS = {HOLDS: "holds", VIOLATED: "violated", UNDECIDED: "undecided"}
 _MARKS = {HOLDS: "✓", VIOLATED: "✗", UNDECIDED: "?"}
 _FAULTS_SHOWN = 3
@@ -28,7 +31,8 @@ def text(history: History, verdicts: Sequence[Verdict]) -> str:
         lines += [f"     not checked: {why}" for why in verdict.unseen]
     for verdict in verdicts:
         if verdict.violations:
-            count, violation = len(verdict.violations), min(verdict.violations, key=lambda each: len(each.history))
+            count = len(verdict.violations)
+            violation = min(verdict.violations, key=lambda each: len(each.history))
             among = "" if count == 1 else f" (the shortest of {count}{' or more' * (count == VIOLATIONS_MAX)})"
             lines += ["", f"Not true: {verdict.promise}.", f"  {violation.what}{among}", *(f"    {line}" for line in violation.history)]
             if faults := _before(history.faults, violation):

@@ -27,7 +27,8 @@ def misfits(node: str, routes: Routes, services: Iterable[Object], slices: Seque
     wanted = dict(_wanted(node, services, slices))
     wrong = {}
     for entrance in sorted({*wanted, *routes}):
-        found, want = set(routes.get(entrance, ())), wanted.get(entrance)
+        found = set(routes.get(entrance, ()))
+        want = wanted.get(entrance)
         leads = f"the rules lead to {_listed(found)}"
         if want is None:
             if found:
@@ -48,14 +49,16 @@ def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> 
         if each["addressType"] == "IPv4" and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
             by_service.setdefault(f"{each['metadata']['namespace']}/{labels.get('kubernetes.io/service-name')}", []).append(each)
     for service in services:
-        spec, name = service["spec"], f"{service['metadata']['namespace']}/{service['metadata']['name']}"
+        spec = service["spec"]
+        name = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
         if spec.get("clusterIP") in (None, "", "None") or not _is_ours(service["metadata"].get("labels") or {}):
             continue
         ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
         outside = [*(spec.get("externalIPs") or ()), *(each["ip"] for each in ingress if each.get("ip") and each.get("ipMode", "VIP") == "VIP")]
         for port in spec.get("ports") or ():
             endpoints = list(_endpoints(port, by_service.get(name, ())))
-            everywhere, here = _usable(endpoints), _usable([each for each in endpoints if each[1].get("nodeName") == node])
+            everywhere = _usable(endpoints)
+            here = _usable([each for each in endpoints if each[1].get("nodeName") == node])
             has_hints = any(endpoint.get("hints") for _, endpoint in endpoints)
             spread = Wanted(name, set() if has_hints else everywhere, everywhere, bool(everywhere))
             protocol = port.get("protocol", "TCP").lower()
@@ -88,7 +91,8 @@ def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
 
 def reached(chain: str, jumps: Mapping[str, Iterable[str]], destinations: Mapping[str, Iterable[str]]) -> tuple[set[str], list[str]]:
     """The chains that a packet may pass from this one on, and where it may end."""
-    passed, fresh = {chain}, {chain}
+    passed = {chain}
+    fresh = {chain}
     while fresh := {following for each in fresh for following in jumps.get(each, ())} - passed:
         passed |= fresh
     return passed, sorted({where for each in passed for where in destinations.get(each, ())})

@@ -127,7 +127,8 @@ def at_switch(place: layout.Layout, work: Work) -> Iterator[Errand]:
 
 def _child(gateway: int, work: Work, line: socket.socket) -> int:
     async def main() -> None:
-        stop, loop = asyncio.Event(), asyncio.get_running_loop()
+        stop = asyncio.Event()
+        loop = asyncio.get_running_loop()
 
         def hear() -> None:
             loop.remove_reader(line)

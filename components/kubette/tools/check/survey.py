@@ -31,7 +31,8 @@ async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], f
         sight = await eye()
         if may_pass and (sight.seen or not sight.unseen):
             if lasting is None:
-                lasting, give_up = set(sight.wrong), now() + settle_s if sight.wrong else give_up
+                lasting = set(sight.wrong)
+                give_up = now() + settle_s if sight.wrong else give_up
             lasting &= set(sight.wrong)
             sight.wrong = {what: lines for what, lines in sight.wrong.items() if what in lasting}
         if now() >= give_up or (sight.wrong and not may_pass) or not (sight.wrong or sight.unseen):
@@ -87,7 +88,8 @@ class Survey:
                 nodes = {each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]}
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
-        sight, machines = Sight(), {name: each for name, each in self._site.machines().items() if name in nodes}
+        sight = Sight()
+        machines = {name: each for name, each in self._site.machines().items() if name in nodes}
         sight.unseen += [f"{name} is {state}" for name, (state, _) in machines.items() if state != "running"]
         modes: dict[str, list[str]] = {}
         async for name, done in _on_all({name: pid for name, (state, pid) in machines.items() if state == "running"}):
@@ -110,7 +112,8 @@ class Survey:
 
 
 async def _on_all(inits: Mapping[str, int]) -> AsyncIterator[tuple[str, on_machines.Done]]:
-    names, loop = list(inits), asyncio.get_running_loop()
+    names = list(inits)
+    loop = asyncio.get_running_loop()
     for first in range(0, len(names), MACHINES_AT_ONCE):
         started = {name: on_machines.start(inits[name], node_rules.tell) for name in names[first : first + MACHINES_AT_ONCE]}
         give_up = loop.time() + LOOK_TIMEOUT_S

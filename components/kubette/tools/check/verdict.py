@@ -69,7 +69,8 @@ def _of_looks(name: str, looks: Sequence[Look]) -> Verdict:
 def _of_store(store: str, calls: Sequence[Call], watched: Sequence[Opened | Shown | Overdue], trouble: Sequence[str]) -> Iterator[Verdict]:
     records = _records(watched)
     replay = Replay(calls, list(records.values()))
-    name, unanswered = STORES[store], sum(call.ret is None for call in calls)
+    name = STORES[store]
+    unanswered = sum(call.ret is None for call in calls)
     undecided: list[str] = []
     disorder = _first(_registers(calls, undecided)) or _first(_revisions(calls, replay))
     seen = f"{count(len(calls), 'call')}, {unanswered} without an answer"
@@ -126,7 +127,9 @@ def _states(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
     """Every read that names its revision shows what the writes up to there have left."""
     reads = [call for call in calls if call.revision and call.ret is not None and call.kind in ("get", *LISTS)]
     live: dict[str, str] = {}
-    revisions, done, told = sorted(replay.writes), 0, set[str]()
+    revisions = sorted(replay.writes)
+    done = 0
+    told = set[str]()
     for read in sorted(reads, key=lambda call: call.revision):
         upto = bisect.bisect_right(revisions, read.revision)
         for write in (replay.writes[revision] for revision in revisions[done:upto]):
@@ -221,11 +224,14 @@ def _row(line: Call | Opened | Shown | Overdue) -> tuple[float, str, str, str]:
 
 
 def _call(call: Call) -> str:
-    asked, answer = f"{call.kind} {call.key}".strip(), _value(call.result)
+    asked = f"{call.kind} {call.key}".strip()
+    answer = _value(call.result)
     if call.kind == "put":
-        asked, answer = f"{asked} = {_value(call.argument)}", "done"
+        asked = f"{asked} = {_value(call.argument)}"
+        answer = "done"
     elif call.kind == "cas":
-        asked, answer = f"put {call.key} = {_value(call.value)} if it is {_value(call.argument[0])}", "done" if call.result else "refused"
+        asked = f"put {call.key} = {_value(call.value)} if it is {_value(call.argument[0])}"
+        answer = "done" if call.result else "refused"
     elif call.kind == "delete":
         answer = {0: "was not there", 1: "done"}.get(call.result, "done in part")
     elif isinstance(call.result, dict):

@@ -142,7 +142,8 @@ def _atomic(segment: Segment) -> Iterator[Broken]:
 
 
 def _bookmarks(segment: Segment) -> Iterator[Broken]:
-    newest, promised = 0, 0
+    newest = 0
+    promised = 0
     for response in segment.responses:
         for event in response.events:
             if event.revision <= promised:

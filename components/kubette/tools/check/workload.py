@@ -16,11 +16,14 @@ from kubette.tools.check.history import ETCD, WRITES, Call, Line, Look, Opened, 
 from kubette.tools.check.servers import Answer, Expired, NoAnswer, Server, Version
 
 CLIENTS_MIN = 3
-REGISTERS, CALLS_PER_REGISTER = 3, 40
+REGISTERS = 3
+CALLS_PER_REGISTER = 40
 MIX = {"get": 6, "put": 4, "cas": 4, "delete": 1, "list": 1, "peek": 1}
 RETRY_S = 0.2
 HOP_S = (0.2, 2.0)  # how long the watch that wanders stays at a server
-AWAY_S, STAY_S = 3.0, 90.0  # how long the others stay at a strange server, and at their own: longer than the API's minute between bookmarks
+# how long the others stay at a strange server, and at their own: longer than the API's minute between bookmarks
+AWAY_S = 3.0
+STAY_S = 90.0
 
 
 @dataclass(slots=True)
@@ -41,9 +44,15 @@ class Workload:
     def __init__(
         self, store: str, servers: Sequence[Server], write: Callable[[Line], None], now: Callable[[], float], pause_s: float, rng: random.Random
     ) -> None:
-        self._store, self._servers, self._write, self._now, self._pause_s = store, servers, write, now, pause_s
+        self._store = store
+        self._servers = servers
+        self._write = write
+        self._now = now
+        self._pause_s = pause_s
         self._rng = rng
-        self._turns, self._values, self._watch_names = itertools.count(), itertools.count(1), itertools.count(1)
+        self._turns = itertools.count()
+        self._values = itertools.count(1)
+        self._watch_names = itertools.count(1)
         self._seen: dict[str, Version] = {}
         self._old: list[str] = []
         self._generation = 0
@@ -106,7 +115,8 @@ class Workload:
         return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{place}" + "/" * (self._store == ETCD and place == 0)
 
     async def _call(self, server: Server, client: str, kind: str, key: str) -> Answer:
-        expected, value = self._seen.get(key, Version()), f"v{next(self._values)}"
+        expected = self._seen.get(key, Version())
+        value = f"v{next(self._values)}"
         asked = Call(self._store, client, kind, self._now(), key=key, argument={"put": value, "cas": (expected.value, value)}.get(kind))
         try:
             answer = await _ask(server, kind, key, expected, value)
@@ -131,7 +141,9 @@ class Workload:
     async def _follow(self, watch: _Watch) -> None:
         """When a connection ends it goes on at the next server, where it was. If none has that revision any more, a new watch begins at the present."""
         count = len(self._servers)
-        place, is_refused, fruitless = watch.home or 0, False, 0
+        place = watch.home or 0
+        is_refused = False
+        fruitless = 0
         watch.name = str(next(self._watch_names))
         while True:
             start = watch.start

@@ -5,7 +5,8 @@ from dataclasses import asdict, dataclass
 
 from kubette.tools.doctor.facts import Facts
 
-ERROR, WARNING = "error", "warning"
+ERROR = "error"
+WARNING = "warning"
 NOTE = "note"  # worth knowing, but no fault: the cluster counts as healthy
 
 

@@ -53,7 +53,8 @@ def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
     if place.is_running():
         with client.Control(place) as control:
             status = control.status()
-        states, surroundings = {each["name"]: each for each in status["machines"]}, status.get("gateway") or {}
+        states = {each["name"]: each for each in status["machines"]}
+        surroundings = status.get("gateway") or {}
     wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
     reports = machine_report.of_all(
         {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted},

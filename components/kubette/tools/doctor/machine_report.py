@@ -18,7 +18,8 @@ from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
 PROPERTIES = "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
-JOURNAL_LINES, LOG_LINES = 200, 20
+JOURNAL_LINES = 200
+LOG_LINES = 20
 _MARK = "=====kubette:"
 _UNKNOWN_FLAG = re.compile(r"unknown flag: --|flag provided but not defined: -")
 # etcdctl's own patience (5 s) would be felt: a member that is there answers in milliseconds.
@@ -187,7 +188,8 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
     found = []
     for (uid, name), each in newest.items():
         labels = each["labels"]
-        pod, namespace = labels["io.kubernetes.pod.name"], labels["io.kubernetes.pod.namespace"]
+        pod = labels["io.kubernetes.pod.name"]
+        namespace = labels["io.kubernetes.pod.namespace"]
         log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
         attempt = int(each["metadata"].get("attempt", 0))
         stand_in = (each.get("annotations") or {}).get("kubette.dev/stand-in", "")

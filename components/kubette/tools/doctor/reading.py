@@ -54,7 +54,8 @@ def bootstrap_tokens(secrets: Iterable[Object]) -> list[BootstrapToken]:
     """Those among `secrets`."""
     found = []
     for data in (secret.get("data") or {} for secret in secrets if secret.get("type") == "bootstrap.kubernetes.io/token"):
-        identity, expiration = (base64.b64decode(data.get(key) or "").decode(errors="replace") for key in ("token-id", "expiration"))
+        identity = base64.b64decode(data.get("token-id") or "").decode(errors="replace")
+        expiration = base64.b64decode(data.get("expiration") or "").decode(errors="replace")
         found.append(BootstrapToken(identity, moment(expiration) if expiration else math.inf))
     return found
 

@@ -22,7 +22,9 @@ class Census:
             self.apply("MODIFIED", pod)
 
     def apply(self, kind: str, obj: Object) -> None:
-        uid, now, status = meta.uid(obj), self._clock.wall(), obj.get("status") or {}
+        uid = meta.uid(obj)
+        now = self._clock.wall()
+        status = obj.get("status") or {}
         if kind == "DELETED":
             self._forget(uid)
             return

@@ -21,7 +21,8 @@ from kubette.tools.scale_test import service_levels, steps
 from kubette.tools.scale_test.census import Census
 
 STEP_TIMEOUT_S = 900.0
-SAMPLE_S, PROBE_S = 0.25, 1.0
+SAMPLE_S = 0.25
+PROBE_S = 1.0
 WRITERS = 16
 _AGENT = "kubette-scale-test"
 
@@ -29,7 +30,8 @@ _AGENT = "kubette-scale-test"
 async def run(connection: ClientConfig, test: Object, progress: Progress, keep: bool) -> Object:
     """The report. A step that fails is the last. Raises CommandError, and what the client raises."""
     async with Client(connection, _AGENT) as api:
-        served, kinds = await discovery.discover(api), {}
+        served = await discovery.discover(api)
+        kinds = {}
         for name, body in test["objects"].items():
             if (found := served.by_kind(body["apiVersion"], body["kind"])) is None or not found.namespaced:
                 raise CommandError(f'objects.{name}: the cluster has no namespaced kind "{body["kind"]}" in version "{body["apiVersion"]}"')
@@ -45,8 +47,13 @@ async def run(connection: ClientConfig, test: Object, progress: Progress, keep: 
 
 class _Run:
     def __init__(self, api: Client, namespace: str, test: Object, kinds: dict[str, Resource], progress: Progress) -> None:
-        self._api, self._namespace, self._test, self._kinds, self._progress = api, namespace, test, kinds, progress
-        self._census, self._began = Census(SYSTEM_CLOCK), SYSTEM_CLOCK.monotonic()
+        self._api = api
+        self._namespace = namespace
+        self._test = test
+        self._kinds = kinds
+        self._progress = progress
+        self._census = Census(SYSTEM_CLOCK)
+        self._began = SYSTEM_CLOCK.monotonic()
         self._copies: dict[str, int] = dict.fromkeys(kinds, 0)
         self._samples: list[Object] = []
         self._answers: list[Object] = []
@@ -58,7 +65,8 @@ class _Run:
     async def measure(self) -> Object:
         nodes = len((await self._api.list_all(resources.NODES, metadata_only=True))[0])
         self._progress.say(f"Testing {nodes} nodes, in namespace {self._namespace} ...")
-        before, done = await self._histograms(), []
+        before = await self._histograms()
+        done = []
         async with Scope() as scope:
             for work in (Reflector(self._api, resources.PODS, self._census, self._namespace).run(), self._sample(), self._probe()):
                 scope.start(work)
@@ -83,7 +91,9 @@ class _Run:
     async def _probe(self) -> None:
         """As `kubectl get pods -n kube-system`: a new connection, and a list that has to be up to date."""
         while True:
-            at, seconds = self._now(), REQUEST_TIMEOUT_S  # a refusal counts as no answer
+            # a refusal counts as no answer
+            at = self._now()
+            seconds = REQUEST_TIMEOUT_S
             with contextlib.suppress(*FAILURES):
                 async with Client(self._api.config, _AGENT) as newcomer:
                     await newcomer.list(resources.PODS, "kube-system", limit=500)
@@ -92,7 +102,9 @@ class _Run:
             await asyncio.sleep(PROBE_S)
 
     async def _step(self, step: Object) -> Object:
-        at, error, counts = self._now(), "", self._census.counts
+        at = self._now()
+        error = ""
+        counts = self._census.counts
         startups = self._census.startups = list[float]()
         try:
             with self._progress.phase(step["name"]):
@@ -121,8 +133,10 @@ class _Run:
 
     async def _write(self, step: Object) -> None:
         """Creates the copies that are lacking, deletes those too many, and patches all that stay."""
-        name, began = step["object"], self._now()
-        resource, had = self._kinds[name], self._copies[name]
+        name = step["object"]
+        began = self._now()
+        resource = self._kinds[name]
+        had = self._copies[name]
         wanted = self._copies[name] = step.get("count", had)
         work = enumerate(range(0 if "patch" in step else min(had, wanted), max(had, wanted)))
 

@@ -6,7 +6,9 @@ from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
 
-_LEFT, _WIDTH, _HEIGHT = 70, 800, 200
+_LEFT = 70
+_WIDTH = 800
+_HEIGHT = 200
 _COLOURS = ("#0072b2", "#e69f00", "#009e73")
 
 

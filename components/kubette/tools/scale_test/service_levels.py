@@ -45,12 +45,15 @@ def calls(before: Histograms, after: Histograms) -> list[Object]:
 
 def _interpolated(buckets: dict[float, int], share: float) -> float:
     """As Prometheus' histogram_quantile."""
-    rank, lower, below = share * buckets[math.inf], 0.0, 0
+    rank = share * buckets[math.inf]
+    lower = 0.0
+    below = 0
     for bound, count in buckets.items():
         if bound < math.inf:
             if count >= rank:
                 return lower + (bound - lower) * (rank - below) / (count - below)
-            lower, below = bound, count
+            lower = bound
+            below = count
     return lower
 
 

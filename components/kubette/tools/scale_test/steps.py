@@ -46,8 +46,6 @@ def is_rolled_out(obj: Object) -> bool:
     if obj["kind"] not in ("Deployment", "StatefulSet", "DaemonSet"):
         return True
     status = obj.get("status") or {}
-    updated, wanted = (
-        status.get("updatedReplicas", status.get("updatedNumberScheduled", 0)),
-        obj["spec"].get("replicas", status.get("desiredNumberScheduled")),
-    )
+    updated = status.get("updatedReplicas", status.get("updatedNumberScheduled", 0))
+    wanted = obj["spec"].get("replicas", status.get("desiredNumberScheduled"))
     return bool(status.get("observedGeneration") == obj["metadata"]["generation"] and updated == wanted)

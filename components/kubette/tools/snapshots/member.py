@@ -4,7 +4,10 @@ from dataclasses import dataclass
 
 from kubette.tools.snapshots.lines import Call
 
-ETCDCTL, ETCDUTL, ETCD = "/usr/bin/etcdctl", "/usr/bin/etcdutl", "/usr/bin/etcd"  # ours: a user's own may be older, and stand before
+# ours: a user's own may be older, and stand before
+ETCDCTL = "/usr/bin/etcdctl"
+ETCDUTL = "/usr/bin/etcdutl"
+ETCD = "/usr/bin/etcd"
 ANSWERS = ("get", "health")  # a read that needs a majority; `endpoint health` is red also while there is an alarm
 
 

@@ -16,9 +16,13 @@ from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Member
 
 BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
 ASIDE = "/etc/kubernetes/kubette-restore"  # manifests of what is stopped
-SCRATCH_CLIENT, SCRATCH_PEER = 23790, 23800
-STATUS, LIVE, SCRATCH = "status.json", "live.json", "scratch.json"
-NOW, THEN = "now.json", "then.json"
+SCRATCH_CLIENT = 23790
+SCRATCH_PEER = 23800
+STATUS = "status.json"
+LIVE = "live.json"
+SCRATCH = "scratch.json"
+NOW = "now.json"
+THEN = "then.json"
 READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"  # of the machine itself: kubectl's own kubeconfig may go through a balancer
 KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
 
@@ -77,7 +81,8 @@ def sum_calls(member: Member, work: str, into: str, revision: int, url: str = ""
 
 def scratch_script(member: Member, work: str, revision: int, keys_into: str = "") -> list[Line]:
     """Restores the snapshot into a member of nobody's cluster and asks that one. With `keys_into` its keys are listed in that file."""
-    client, peer = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}", f"http://127.0.0.1:{SCRATCH_PEER}"
+    client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
+    peer = f"http://127.0.0.1:{SCRATCH_PEER}"
     whose = [
         *("--name=scratch", f"--data-dir={work}/scratch", f"--initial-cluster=scratch={peer}"),
         *(f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=scratch"),
@@ -109,7 +114,8 @@ def status_of(text: str) -> Status:
 
 
 def sum_of(hash_text: str, count_text: str) -> Sum:
-    said, counted = json.loads(hash_text)[0]["HashKV"], json.loads(count_text)
+    said = json.loads(hash_text)[0]["HashKV"]
+    counted = json.loads(count_text)
     return Sum(counted["header"]["revision"], said["hash"], said.get("compact_revision", 0), counted.get("count", 0))
 
 
@@ -166,7 +172,8 @@ def old(member: Member, identity: str) -> str:
 
 def _restore_script(member: Member, initial: str, identity: str, work: str) -> list[Line]:
     """A token of its own gives the members other ids than any member had before: one of the old cluster cannot join."""
-    new, data = _new(member, identity), member.data_dir
+    new = _new(member, identity)
+    data = member.data_dir
     whose = [f"--name={member.name}", f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={member.peer_url}"]
     how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
     return [
@@ -177,7 +184,8 @@ def _restore_script(member: Member, initial: str, identity: str, work: str) -> l
 
 
 def _switch_script(member: Member, identity: str) -> list[Line]:
-    new, before = _new(member, identity), old(member, identity)
+    new = _new(member, identity)
+    before = old(member, identity)
     return [
         f"""[ -d {new} ] || exit 0
 [ -e {before} ] || [ ! -e {member.data_dir} ] || mv {member.data_dir} {before}

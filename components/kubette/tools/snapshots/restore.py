@@ -91,7 +91,8 @@ def _begin(place: layout.Layout, machines: shell.Machines, members: list[Member]
     """Look at the snapshot and at what there is now, say so, ask. None when it is not to be done."""
     snapshot = _snapshot(place, request.file)
     journal = Journal(f"{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}", str(snapshot), 0)
-    work, first = plan.folder(journal.identity), members[0]
+    work = plan.folder(journal.identity)
+    first = members[0]
     names = [member.machine for member in members]
     goes_on = False
     try:

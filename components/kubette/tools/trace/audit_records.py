@@ -5,9 +5,11 @@ from kubette.apimachinery.objects import Object
 from kubette.component_base.flags import parse_duration
 
 LATENCY = "apiserver.latency.k8s.io/"
-DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"
+DECISION = "authorization.k8s.io/decision"
+REASON = "authorization.k8s.io/reason"
 CREDENTIAL = "authentication.kubernetes.io/credential-id"
-COMPLETE, STARTED = "ResponseComplete", "ResponseStarted"
+COMPLETE = "ResponseComplete"
+STARTED = "ResponseStarted"
 
 
 def received(event: Object) -> float:

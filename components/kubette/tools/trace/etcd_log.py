@@ -12,7 +12,9 @@ import orjson
 
 from kubette.tools.trace.story import Write
 
-ENTRY, STATE = 2, 3  # types of records
+# types of records
+ENTRY = 2
+STATE = 3
 _WORD = struct.Struct("<Q")
 
 
@@ -22,7 +24,9 @@ def writes(directory: Path, keys: Collection[str]) -> list[Write]:
 
     from kubette.etcd_api import raft_internal_pb2, raft_pb2, wal_pb2
 
-    wanted, commit, last = [key.encode() for key in keys], 0, 0
+    wanted = [key.encode() for key in keys]
+    commit = 0
+    last = 0
     found: dict[int, tuple[int, bytes]] = {}
     try:
         for segment in sorted(directory.glob("*.wal")):

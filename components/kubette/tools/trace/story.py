@@ -81,7 +81,8 @@ def took_place(writes: Iterable[Write], obj: Object) -> list[Written]:
     Each names the revision it replaces. Of several that name the same one the first in the log was done and the others were not; and what a write made is what
     the next names.
     """
-    key, uid = etcd_key(obj), meta.uid(obj)
+    key = etcd_key(obj)
+    uid = meta.uid(obj)
     now = int(meta.resource_version(obj))
     done: dict[int, Write] = {}
     for write in sorted(writes, key=lambda write: write.index):
@@ -173,7 +174,8 @@ def _owners(records: Records, seen: float) -> list[Step]:
         made = _creation(records, owner)
         if made is None:
             continue
-        kind, name = str(owner["kind"]).lower(), meta.name(owner)
+        kind = str(owner["kind"]).lower()
+        name = meta.name(owner)
         written = _creating(took_place(records.writes, owner))
         details = _details(written, auditID=made["auditID"])
         steps.append(Step(min(audit.completed(made), seen), f"{kind} written", audit.user(made), f"{kind}/{name}: {_place(written)}", details))
@@ -182,7 +184,8 @@ def _owners(records: Records, seen: float) -> list[Step]:
 
 
 def _request(made: Object, pod: Object, written: Written | None, seen: float) -> Iterator[Step]:
-    user, annotations = made["user"], made.get("annotations") or {}
+    user = made["user"]
+    annotations = made.get("annotations") or {}
     received = audit.received(made)
     completed = max(received, min(audit.completed(made), seen))
     authenticated = received + audit.took(made, "authentication")

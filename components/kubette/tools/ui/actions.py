@@ -12,8 +12,10 @@ from kubette.machines.spec import DEFAULT_NAME
 
 # No flag, no space and nothing that a shell would read: the line means the same when it is pasted.
 _VALUE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:,-]{0,1000}")
-_BLANK, _OPTIONAL = re.compile(r"\{(\w+)\}"), re.compile(r"\[([^]]*)\]")
-_OBJECT, _CONTAINER = "{kind}/{name}[ -n {namespace}]", "{name} -n {namespace}[ -c {container}]"
+_BLANK = re.compile(r"\{(\w+)\}")
+_OPTIONAL = re.compile(r"\[([^]]*)\]")
+_OBJECT = "{kind}/{name}[ -n {namespace}]"
+_CONTAINER = "{name} -n {namespace}[ -c {container}]"
 
 
 @dataclass(frozen=True, slots=True)

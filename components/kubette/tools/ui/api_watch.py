@@ -19,8 +19,10 @@ from kubette.tools.ui.world import World
 
 SHOWN = (resources.NODES, resources.PODS, resources.DEPLOYMENTS, resources.STATEFULSETS, resources.DAEMONSETS, resources.SERVICES, resources.LEASES)
 ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)  # only a request's way leads through them
-ASK_EVERY_S, ASK_TIMEOUT_S = 2.0, 5.0
-RENEW_S, SETTLING_S = 120.0, 30.0
+ASK_EVERY_S = 2.0
+ASK_TIMEOUT_S = 5.0
+RENEW_S = 120.0
+SETTLING_S = 30.0
 _DISTURBING = ("fault/", "machine/", "api/")
 
 
@@ -28,7 +30,8 @@ class ApiWatch:
     """`api` is the client while there is a kubeconfig; `taps` are given every event's object."""
 
     def __init__(self, place: layout.Layout, world: World) -> None:
-        self._place, self._world = place, world
+        self._place = place
+        self._world = world
         self.api: rest.Client | None = None
         self.taps: list[Callable[[Resource, Object], None]] = []
         self._disturbed_at = -SETTLING_S
@@ -89,7 +92,9 @@ async def _trouble(api: rest.Client) -> str:
 
 class _Sink:
     def __init__(self, resource: Resource, world: World, taps: list[Callable[[Resource, Object], None]]) -> None:
-        self._resource, self._world, self._taps = resource, world, taps
+        self._resource = resource
+        self._world = world
+        self._taps = taps
         self._kind = resource.kind.lower()
 
     def replace(self, objects: list[Object]) -> None:

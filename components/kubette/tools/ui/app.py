@@ -53,7 +53,8 @@ def run(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, po
 
 async def _serve(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
     world = World(SYSTEM_CLOCK.wall())
-    api, machines = ApiWatch(place, world), MachineWatch(place, cluster, world)
+    api = ApiWatch(place, world)
+    machines = MachineWatch(place, cluster, world)
     ports = MachinePorts(sockets, lambda: machines.pids)
     etcd = EtcdWatch(place, cluster, world, ports)
     recorder = Recorder(place, cluster, world, (api, machines, etcd), ports)

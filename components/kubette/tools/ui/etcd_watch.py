@@ -18,12 +18,16 @@ from kubette.tools.ui.world import Thing, World
 ASK_EVERY_S = 0.5
 _URL = "https://127.0.0.1:2379"
 # Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's will do.
-_OWN_PAIRS, _API_SERVERS_PAIR = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server"), "etc/kubernetes/pki/apiserver-etcd-client"
+_OWN_PAIRS = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server")
+_API_SERVERS_PAIR = "etc/kubernetes/pki/apiserver-etcd-client"
 
 
 class EtcdWatch:
     def __init__(self, place: layout.Layout, cluster: spec.Cluster, world: World, ports: MachinePorts) -> None:
-        self._place, self._cluster, self._world, self._ports = place, cluster, world, ports
+        self._place = place
+        self._cluster = cluster
+        self._world = world
+        self._ports = ports
         self._sessions: dict[str, aiohttp.ClientSession] = {}
 
     async def run(self) -> None:
@@ -66,7 +70,8 @@ class EtcdWatch:
     def _tls(self, name: str) -> ssl.SSLContext:
         """The server's certificate is not looked at: its CA would come from the machine whose loopback this is, and its dates are by that machine's clock."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
         pairs: list[Path] = [self._place.machine_root(name) / pair for pair in _OWN_PAIRS]
         for pair in (*pairs, self._place.machine_root(self._cluster.control_planes[0].name) / _API_SERVERS_PAIR):
             with contextlib.suppress(OSError):

@@ -11,7 +11,8 @@ from kubette.tools.doctor import finding
 from kubette.tools.doctor.conditions import pods as conditions
 from kubette.tools.doctor.facts import Facts
 
-LOG_LINES, LOG_BYTES_MAX = 8, 8192
+LOG_LINES = 8
+LOG_BYTES_MAX = 8192
 NODES_MAX = 100  # whose taints are named
 TIMEOUT_S = 10.0
 

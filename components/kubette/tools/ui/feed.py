@@ -22,7 +22,9 @@ BEAT_S = 5.0  # a page that hears nothing for longer knows that it is alone
 
 class Feed:
     def __init__(self, page: web.WebSocketResponse, world: World, recorder: Recorder) -> None:
-        self._page, self._world, self._recorder = page, world, recorder
+        self._page = page
+        self._world = world
+        self._recorder = recorder
         self._changed = set(world.things)
         self._wake = asyncio.Event()
         self._last_mark = 0
@@ -67,7 +69,8 @@ class Feed:
                         await self._wake.wait()
 
     def _news(self) -> dict[str, Any]:
-        world, (changed, self._changed) = self._world, (self._changed, set[str]())
+        world = self._world
+        (changed, self._changed) = (self._changed, set[str]())
         news: dict[str, Any] = {"now": SYSTEM_CLOCK.wall(), "begins": world.begins, "revision": world.revision}
         news["things"] = {key: world.things.get(key) for key in changed}
         if world.marks and world.marks[-1]["id"] != self._last_mark:

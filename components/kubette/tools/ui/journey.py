@@ -115,7 +115,8 @@ def _family(records: Records, roots: set[Ref]) -> set[Ref]:
             tied = Ref(f"{other.get('kind', '').lower()}s", ref.namespace, other.get("name", ""))
             ties.setdefault(ref, set()).add(tied)
             ties.setdefault(tied, set()).add(ref)
-    family, new = set[Ref](), roots
+    family = set[Ref]()
+    new = roots
     while new:
         family |= new
         new = {tied for ref in new for tied in ties.get(ref, ())} - family
@@ -140,8 +141,11 @@ def _revision(members: dict[str, Object]) -> int:
 
 
 def _request(records: Records, machine: str, request: Object, effects: list[float]) -> Iterator[Step]:
-    ref, user, annotations = _ref(request), request["user"], request.get("annotations") or {}
-    answer, received = request.get("responseStatus") or {}, records.host_time(machine, audit.received(request))
+    ref = _ref(request)
+    user = request["user"]
+    annotations = request.get("annotations") or {}
+    answer = request.get("responseStatus") or {}
+    received = records.host_time(machine, audit.received(request))
 
     def step(time: float, lane: str, title: str, detail: str, source: str) -> Step:
         return Step(time, lane, title, detail, "kube-apiserver", machine, ref, _line(request), source)
@@ -186,10 +190,13 @@ def _in_etcd(records: Records, members: dict[str, Object], ref: Ref) -> Iterator
 
 def _consequence(records: Records, machine: str, request: Object) -> Iterator[Step]:
     """What a component asked for because of it. A controller's report of what it did is no step."""
-    ref, user, subresource = _ref(request), audit.user(request), request["objectRef"].get("subresource", "")
+    ref = _ref(request)
+    user = audit.user(request)
+    subresource = request["objectRef"].get("subresource", "")
     revision = _revision(_written(records, machine, request))
     obj = records.seen.get((ref, revision), (0.0, {}))[1]
-    time, stored = records.host_time(machine, audit.received(request)), f"revision {revision}" if revision else ""
+    time = records.host_time(machine, audit.received(request))
+    stored = f"revision {revision}" if revision else ""
     does = f"{_DOES[request['verb']]} {_named(ref)}"
     if subresource == "binding":
         node = (obj.get("spec") or {}).get("nodeName", "a node")
@@ -202,7 +209,8 @@ def _consequence(records: Records, machine: str, request: Object) -> Iterator[St
         title = f"Reports {ref.name}: {state}" if subresource == "status" else does.capitalize()
         yield Step(time, "kubelet", title, stored, "kubelet", user.removeprefix(story.NODE_PREFIX), ref, _line(request), "status")
     elif subresource != "status" and ref.resource != "endpoints":
-        who, process = user.rpartition(":")[2], "kube-controller-manager"
+        who = user.rpartition(":")[2]
+        process = "kube-controller-manager"
         source = next((name for name in _KNOWN_CONTROLLERS if who == f"{name}-controller"), "controller")
         yield Step(
             time,
@@ -219,15 +227,20 @@ def _consequence(records: Records, machine: str, request: Object) -> Iterator[St
 
 def _of_events(records: Records, family: set[Ref]) -> Iterator[Step]:
     for event in records.events.values():
-        about, reason = event.get("involvedObject") or {}, event.get("reason", "")
+        about = event.get("involvedObject") or {}
+        reason = event.get("reason", "")
         ref = Ref("pods", about.get("namespace", ""), about.get("name", ""))
         if about.get("kind") != "Pod" or ref not in family:
             continue
         record = _line({name: event.get(name) for name in ("type", "reason", "message", "source", "involvedObject")})
         if reason == "FailedScheduling":
-            lane, process, machine = "scheduler", "kube-scheduler", records.leaders.get("kube-scheduler", "")
+            lane = "scheduler"
+            process = "kube-scheduler"
+            machine = records.leaders.get("kube-scheduler", "")
         elif (event.get("source") or {}).get("component") == "kubelet":
-            lane, process, machine = "kubelet", "kubelet", event["source"].get("host", "")
+            lane = "kubelet"
+            process = "kubelet"
+            machine = event["source"].get("host", "")
         else:
             continue
         time = records.host_time(machine, story.event_time(event))
@@ -259,7 +272,8 @@ def _of_proxies(records: Records, steps: list[Step]) -> Iterator[Step]:
     last = max(changes, key=lambda step: (not step.title.startswith("Deletes"), step.time), default=None)
     for machine, times in records.syncs.items():
         if last is not None and (time := next((each for each in times if records.host_time(machine, each) > last.time), None)):
-            detail, record = "the Service's address leads to its ready pods", f"{PROXY_METRIC} {time}"
+            detail = "the Service's address leads to its ready pods"
+            record = f"{PROXY_METRIC} {time}"
             yield Step(
                 records.host_time(machine, time), "proxy", f"Rules written on {machine}", detail, "kube-proxy", machine, last.about, record, "proxy"
             )

@@ -17,7 +17,8 @@ class MachinePorts:
     """`pids` answers the PID 1 of the machines that have power."""
 
     def __init__(self, sockets: MachineSockets, pids: Callable[[], Mapping[str, int]]) -> None:
-        self._sockets, self._pids = sockets, pids
+        self._sockets = sockets
+        self._pids = pids
 
     @contextlib.asynccontextmanager
     async def session(self, machine: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[aiohttp.ClientSession]:

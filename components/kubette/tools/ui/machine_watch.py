@@ -25,7 +25,9 @@ class MachineWatch:
     """`pids` are those of the machines' PID 1; `taps` are given the machine's name and every unit that changes."""
 
     def __init__(self, place: layout.Layout, cluster: spec.Cluster, world: World) -> None:
-        self._place, self._cluster, self._world = place, cluster, world
+        self._place = place
+        self._cluster = cluster
+        self._world = world
         self.pids: dict[str, int] = {}
         self.taps: list[Callable[[str, Unit], None]] = []
         self._wake = asyncio.Event()

@@ -4,7 +4,11 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 Thing = dict[str, Any]
-FAULT, HEALED, ELECTION, EVICTION, ROLLOUT = "fault", "healed", "election", "eviction", "rollout"
+FAULT = "fault"
+HEALED = "healed"
+ELECTION = "election"
+EVICTION = "eviction"
+ROLLOUT = "rollout"
 Said = tuple[str, str] | None
 
 

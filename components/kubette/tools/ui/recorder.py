@@ -46,7 +46,10 @@ class Recorder:
         watches: tuple[ApiWatch, MachineWatch, EtcdWatch],
         ports: MachinePorts,
     ) -> None:
-        self._place, self._cluster, self._world, self._ports = place, cluster, world, ports
+        self._place = place
+        self._cluster = cluster
+        self._world = world
+        self._ports = ports
         self._api, self._machines, self._etcd = watches
         self._wishes: asyncio.Queue[bool] = asyncio.Queue(8)
         self.shown: Object = {"number": 0, "recording": False, "steps": [], "note": ""}
@@ -161,16 +164,20 @@ class _Tail:
     """What is added to a log of JSON lines, also when it is rotated."""
 
     def __init__(self, path: Path) -> None:
-        self._path, self._inode, self._offset = path, 0, 0
+        self._path = path
+        self._inode = 0
+        self._offset = 0
         with contextlib.suppress(OSError):
             status = path.stat()
-            self._inode, self._offset = status.st_ino, status.st_size
+            self._inode = status.st_ino
+            self._offset = status.st_size
 
     def read(self) -> list[Object]:
         try:
             with self._path.open("rb") as file:
                 if (inode := os.fstat(file.fileno()).st_ino) != self._inode:
-                    self._inode, self._offset = inode, 0
+                    self._inode = inode
+                    self._offset = 0
                 file.seek(self._offset)
                 whole = file.read().rpartition(b"\n")[0]
         except OSError:

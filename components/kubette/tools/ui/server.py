@@ -36,8 +36,13 @@ class Server:
     def __init__(
         self, place: layout.Layout, cluster: spec.Cluster, world: World, api: ApiWatch, recorder: Recorder, token: str, environment: dict[str, str]
     ) -> None:
-        self._place, self._cluster, self._world, self._api, self._recorder = place, cluster, world, api, recorder
-        self._token, self._environment = token, environment
+        self._place = place
+        self._cluster = cluster
+        self._world = world
+        self._api = api
+        self._recorder = recorder
+        self._token = token
+        self._environment = environment
         self._runner = Runner(place.kubeconfig, self._lines)
         self._files = {path.relative_to(PAGE).as_posix(): path for path in PAGE.rglob("*") if path.suffix in _TYPES}
         self._sockets: set[web.WebSocketResponse] = set()

@@ -21,7 +21,8 @@ def key(kind: str, obj: Object) -> str:
 
 def of(kind: str, obj: Object) -> Thing:
     """`kind` is in lower case, as kubectl takes it."""
-    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    spec = obj.get("spec") or {}
+    status = obj.get("status") or {}
     summarize = {"pod": _pod, "node": _node, "service": _service, "lease": _lease}.get(kind, _workload)
     return {"kind": kind, "name": meta.name(obj), "namespace": meta.namespace(obj), **summarize(obj, spec, status)}
 
@@ -36,7 +37,8 @@ def _pod(pod: Object, spec: Object, status: Object) -> Thing:
         health = "done"
     else:
         health = "waiting" if word.removeprefix("Init:") in _ON_ITS_WAY else "failing"
-    owner, disruption = meta.controller_of(pod), meta.condition(pod, "DisruptionTarget") or {}
+    owner = meta.controller_of(pod)
+    disruption = meta.condition(pod, "DisruptionTarget") or {}
     return {
         "node": spec.get("nodeName", ""),
         "status": word,

@@ -12,7 +12,9 @@ from kubette.tools.ui import marks
 
 Thing = dict[str, Any]
 
-CHANGES_MAX, MARKS_MAX = 50_000, 500  # beyond them the past begins later
+# beyond them the past begins later
+CHANGES_MAX = 50_000
+MARKS_MAX = 500
 COUNTING_S = 2.0  # the past keeps a counter's value this often
 FIRST_LOOK_S = 15.0
 _TICK_S = 1e-6

@@ -152,7 +152,11 @@ def token(expires_ago_s: float) -> dict[str, Any]:
 
 FAILED = {"ActiveState": "activating", "SubState": "auto-restart", "Result": "exit-code", "ExecMainStatus": "1"}
 WEB = pod("broken", labels={"app": "broken"})
-NO_API: Break = lambda facts: replace(facts, objects=None, api_error="dial tcp 127.0.0.1:6443: connect: connection refused")  # noqa: E731
+
+
+def without_api(facts: Facts) -> Facts:
+    return replace(facts, objects=None, api_error="dial tcp 127.0.0.1:6443: connect: connection refused")
+
 
 # Condition, what was done to the cluster, and words that its finding must have.
 STAND_IN = on(1, containers=(Container("nginx", "web", "default", "CONTAINER_RUNNING", 0, stand_in="the catalogue"),))
@@ -294,7 +298,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     ("etcd-members-even", etcd(2, 2), "survive the loss of 0"),
     ("etcd-near-quota", flag("etcd", "quota-backend-bytes", "1100000"), "1100000"),
-    ("apiserver-unreachable", NO_API, "connection refused"),
+    ("apiserver-unreachable", without_api, "connection refused"),
     (
         "administrator-forbidden",
         lambda facts: replace(facts, objects={}, api_error='nodes is forbidden: User "kubernetes-admin" cannot list resource "nodes"'),
@@ -498,7 +502,7 @@ def test_a_stand_in_is_a_note_and_no_fault() -> None:
 
 
 def test_causes_stand_before_effects_and_errors_before_warnings() -> None:
-    broken = both(unit(1, "kubelet", UnitFileState="disabled"), NO_API, flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"))
+    broken = both(unit(1, "kubelet", UnitFileState="disabled"), without_api, flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2389"))
     assert [one.id for one in found(broken(healthy.facts()))] == ["apiserver-etcd-endpoint-wrong", "apiserver-unreachable", "unit-disabled"]
 
 
@@ -516,4 +520,4 @@ def test_what_an_emptied_etcd_has_lost_is_not_named_piece_by_piece() -> None:
 
 
 def test_without_an_api_server_nothing_is_said_about_objects() -> None:
-    assert {one.id for one in found(NO_API(healthy.facts()))} == {"apiserver-unreachable"}
+    assert {one.id for one in found(without_api(healthy.facts()))} == {"apiserver-unreachable"}

@@ -86,7 +86,11 @@ def _check(asking: Asking, verb: str) -> Answer:
     return asking.answers[question]
 
 
-_ROOT, _PATH, _GROUP, _RESOURCE, _ANSWER = Asking.cel_type, PathCheck.cel_type, GroupCheck.cel_type, ResourceCheck.cel_type, Answer.cel_type
+_ROOT = Asking.cel_type
+_PATH = PathCheck.cel_type
+_GROUP = GroupCheck.cel_type
+_RESOURCE = ResourceCheck.cel_type
+_ANSWER = Answer.cel_type
 OVERLOADS = [
     overload(f".serviceAccount({_ROOT}, string, string) {_ROOT}", _service_account),
     overload(f".path({_ROOT}, string) {_PATH}", lambda asking, path: _further(PathCheck, asking, path=path)),

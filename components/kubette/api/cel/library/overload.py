@@ -11,7 +11,10 @@ from kubette.api.cel.types import Type
 from kubette.api.cel.values import UINT_MAX, CostExceeded, EvaluationError, size_of
 
 UNKNOWN = UINT_MAX  # a size or a cost without a bound
-LIST_COST, MAP_COST, OBJECT_COST = 10, 30, 40  # of making one
+# of making one
+LIST_COST = 10
+MAP_COST = 30
+OBJECT_COST = 40
 _RESULT_SIZE_MAX = 10_000_000
 
 

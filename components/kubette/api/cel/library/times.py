@@ -16,7 +16,8 @@ SECOND = 10**9
 UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
 _TERM = rf"([0-9]{{1,40}}(?:\.[0-9]*)?|\.[0-9]+)({'|'.join(UNITS)})"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_FIRST_S, _LAST_S = -62135596800, 253402300799
+_FIRST_S = -62135596800
+_LAST_S = 253402300799
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -16,7 +16,8 @@ from kubette.stdx import descriptors
 
 log = logs.logger(__name__)
 
-START_TIMEOUT_S, START_POLL_S = 10.0, 0.01
+START_TIMEOUT_S = 10.0
+START_POLL_S = 0.01
 RETRY_S = 10.0
 SWITCH = "/proc/self/fd/0"  # pasta first gives up the right to look at our /proc, and closes all other descriptors
 # Each is told to leave out the host's loopback, names, and ports that lead inwards.

@@ -10,7 +10,8 @@ from kubette.stdx import tasks
 
 async def serve(port: int, host: sockets.Host) -> None:
     """TCP and UDP, for ever."""
-    called, target = (spec.SWITCH_ADDRESS, port), ("127.0.0.1", port)
+    called = (spec.SWITCH_ADDRESS, port)
+    target = ("127.0.0.1", port)
 
     async def forward(inside: socket.socket) -> None:
         with await host.connect(socket.SOCK_STREAM, target) as outside:

@@ -57,7 +57,8 @@ class NameServer:
     """Offline it asks nobody, and says so at once."""
 
     def __init__(self, host: sockets.Host, is_offline: bool) -> None:
-        self._host, self._is_offline = host, is_offline
+        self._host = host
+        self._is_offline = is_offline
         self._slots = asyncio.Semaphore(QUERIES_MAX)
         self._failed: set[str] = set()  # servers that are asked last
 

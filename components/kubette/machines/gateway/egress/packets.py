@@ -6,9 +6,12 @@ from ipaddress import IPv4Address
 
 Address = tuple[str, int]
 
-_ICMP, _TCP = 1, 6
+_ICMP = 1
+_TCP = 6
 _HEADER_BYTES = 20  # at least, of IP and of TCP
-_UNREACHABLE, _HOST = 3, 1  # RFC 792
+# RFC 792
+_UNREACHABLE = 3
+_HOST = 1
 _CODES = {errno.ENETUNREACH: 0, errno.ECONNREFUSED: 3}
 
 
@@ -22,8 +25,10 @@ class Syn:
     """The first packet of a TCP connection. Raises ValueError for one that is too short."""
 
     def __init__(self, packet: bytes) -> None:
-        start, end = 4 * (int.from_bytes(packet[:1]) & 0xF), int.from_bytes(packet[2:4])
-        self._header, self._segment = packet[:start], packet[start:end]
+        start = 4 * (int.from_bytes(packet[:1]) & 0xF)
+        end = int.from_bytes(packet[2:4])
+        self._header = packet[:start]
+        self._segment = packet[start:end]
         if min(len(self._header), len(self._segment)) < _HEADER_BYTES:
             raise ValueError(f"no TCP segment in {len(packet)} bytes")
         self.source: Address = str(IPv4Address(packet[12:16])), int.from_bytes(self._segment[:2])

@@ -25,8 +25,12 @@ ADMITTED = 1  # the mark of a first packet that is sent on
 CONNECT_TIMEOUT_S = 30.0  # a client that waits longer repeats its packet, and all begins anew
 HANDSHAKE_TIMEOUT_S = 10.0
 CONNECTING_MAX = 1024  # further first packets are lost
-_ETH_P_IP, _SO_ATTACH_FILTER, _IP_ORIGDSTADDR, _IFF_NOARP = 0x0800, 26, 20, 0x80
-_SYN, _ACK = 0x02, 0x10
+_ETH_P_IP = 0x0800
+_SO_ATTACH_FILTER = 26
+_IP_ORIGDSTADDR = 20
+_IFF_NOARP = 0x80
+_SYN = 0x02
+_ACK = 0x10
 # Classic BPF: operation, lines to skip if true, if false, operand.
 _UNMARKED_SYNS = (
     (0x20, 0, 0, 0xFFFFF014),  # the mark
@@ -59,7 +63,8 @@ def _lay_cable() -> None:
     batch.commit()
     with uplink.netlink() as netlink:
         netlink.link("add", ifname=uplink.DEVICE, address=MAC_ADDRESS, kind="veth", peer={"ifname": FAR_END, "address": MAC_ADDRESS})
-        near, far = socket.if_nametoindex(uplink.DEVICE), socket.if_nametoindex(FAR_END)
+        near = socket.if_nametoindex(uplink.DEVICE)
+        far = socket.if_nametoindex(FAR_END)
         netlink.link("set", index=near, flags=_IFF_NOARP, change=_IFF_NOARP)
         for index in (near, far):
             netlink.link("set", index=index, state="up")
@@ -82,7 +87,9 @@ class _Connections:
     """From a first packet to a pair of sockets."""
 
     def __init__(self, host: sockets.Host, scope: tasks.Scope, raw: socket.socket) -> None:
-        self._host, self._scope, self._raw = host, scope, raw
+        self._host = host
+        self._scope = scope
+        self._raw = raw
         # By source and destination: the host's socket and the end of its patience, or None while it connects.
         self._waiting: dict[tuple[Address, Address], tuple[socket.socket, asyncio.TimerHandle] | None] = {}
 

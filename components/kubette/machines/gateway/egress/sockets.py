@@ -53,7 +53,8 @@ def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
 
 async def readable(*sources: socket.socket | int) -> None:
     """Until one of them is."""
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     for source in sources:
         loop.add_reader(source, ready.set)
     try:
@@ -120,7 +121,8 @@ class Flows:
     """Datagrams: each pair of a client and what it calls has two connected sockets, for as long as it talks."""
 
     def __init__(self, host: Host, scope: tasks.Scope) -> None:
-        self._host, self._scope = host, scope
+        self._host = host
+        self._scope = scope
         self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}  # the latest to talk is the last
 
     async def send(self, data: bytes, client: Address, called: Address, target: Address) -> None:

@@ -11,7 +11,10 @@ from kubette.stdx import nftables as nft
 
 DEVICE = "uplink0"
 TABLE = "kubette-way-out"
-NETWORK, ROUTER, ADDRESS = "169.254.56.0/24", "169.254.56.2", "169.254.56.100"  # the last numbers are slirp4netns's
+# the last numbers are slirp4netns's
+NETWORK = "169.254.56.0/24"
+ROUTER = "169.254.56.2"
+ADDRESS = "169.254.56.100"
 # What is link-local (a cloud's credentials for the host) is not routed: RFC 3927 §2.7.
 KEPT_INSIDE = ("169.254.0.0/16", "0.0.0.0/8")
 

@@ -144,7 +144,8 @@ def finalizers(volume: Object) -> list[str]:
 def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
     """The node, and the parts of the folder's path below BASE. Raises Refused for a path that no volume of ours has: a person may have written it."""
     source = volume["spec"].get("hostPath") or volume["spec"].get("local") or {}
-    path, node = str(source.get("path") or ""), _node_of(volume)
+    path = str(source.get("path") or "")
+    node = _node_of(volume)
     if not path or not node:
         raise Refused(f"failed to delete volume {meta.name(volume)}: {'no path set' if not path else 'cannot find affinited node'}")
     parts = tuple(part for part in path.removeprefix(BASE + "/").split("/") if part not in ("", "."))

@@ -18,14 +18,17 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-_CLAIM, _VOLUME = "claim:", "volume:"
+_CLAIM = "claim:"
+_VOLUME = "volume:"
 
 
 class Provisioner:
     """One for each connection to the API; it keeps nothing that the API and the disks do not know."""
 
     def __init__(self, client: Client, place: layout.Layout, cluster: spec.Cluster) -> None:
-        self._client, self._layout, self._cluster = client, place, cluster
+        self._client = client
+        self._layout = place
+        self._cluster = cluster
         # As the names of upstream's pods go: provisioner, host, and one for this run.
         self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")
         self._factory = InformerFactory(client)

@@ -5,7 +5,8 @@ import re
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 
-GROUP, VERSION = "metrics.k8s.io", "v1beta1"
+GROUP = "metrics.k8s.io"
+VERSION = "v1beta1"
 API_VERSION = f"{GROUP}/{VERSION}"
 ROOT = f"/apis/{API_VERSION}"
 KINDS = {"nodes": "NodeMetrics", "pods": "PodMetrics"}
@@ -40,7 +41,8 @@ def _paths(*, is_v3: bool) -> Object:
     paths: Object = {}
     text = {"schema": {"type": "string"}} if is_v3 else {"type": "string"}
     for path in ("nodes", "nodes/{name}", "pods", "namespaces/{namespace}/pods", "namespaces/{namespace}/pods/{name}"):
-        kind, is_one = KINDS["pods" if "pods" in path else "nodes"], path.endswith("}")
+        kind = KINDS["pods" if "pods" in path else "nodes"]
+        is_one = path.endswith("}")
         answer = {"schema": {"$ref": f"#/{'components/schemas' if is_v3 else 'definitions'}/{_PACKAGE}{kind}{'' if is_one else 'List'}"}}
         paths[f"{ROOT}/{path}"] = {
             "get": {

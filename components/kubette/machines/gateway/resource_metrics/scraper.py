@@ -15,7 +15,9 @@ from kubette.stdx.clock import Clock
 log = logs.logger(__name__)
 
 FRESH_S = 5.0  # for this long an outcome is told again, a failure too
-WINDOW_S_MIN, WINDOW_S_MAX = 1.0, 50.0  # an older reading says little of now: two new ones are taken
+# an older reading says little of now: two new ones are taken
+WINDOW_S_MIN = 1.0
+WINDOW_S_MAX = 50.0
 NODES_AT_ONCE = 32  # each costs the API server two connections
 TIMEOUT_S = 5.0
 
@@ -30,7 +32,8 @@ class _Node:
 
 class Scraper:
     def __init__(self, client: Client, clock: Clock) -> None:
-        self._client, self._clock = client, clock
+        self._client = client
+        self._clock = clock
         self._nodes: dict[str, _Node] = {}
         self._asking = asyncio.Semaphore(NODES_AT_ONCE)
 
@@ -54,10 +57,12 @@ class Scraper:
             return node.usage
 
     async def _measure(self, name: str, node: _Node) -> Usage:
-        first, last = node.reading, await self._read(name)
+        first = node.reading
+        last = await self._read(name)
         if first is None or last.at - first.at > WINDOW_S_MAX:
             await asyncio.sleep(WINDOW_S_MIN)
-            first, last = last, await self._read(name)
+            first = last
+            last = await self._read(name)
         node.reading = last
         return usage.between(first, last)
 

@@ -22,7 +22,10 @@ from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
 class MetricsServer:
     def __init__(self, client: Client, address: str, port: int, clock: Clock = SYSTEM_CLOCK) -> None:
-        self._client, self._address, self._port, self._clock = client, address, port, clock
+        self._client = client
+        self._address = address
+        self._port = port
+        self._clock = clock
         self._certificates = ClientCertificates(lambda: self_signed.server_context(address))
         self._auth = DelegatedAuth(client, self._certificates)
         self._scraper = Scraper(client, clock)
@@ -58,7 +61,9 @@ class MetricsServer:
             return web.json_response(failure.to_status(), status=failure.code)
 
     async def _answer(self, request: web.Request) -> Object:
-        resource, namespace, name = (request.match_info.get(part, "") for part in ("resource", "namespace", "name"))
+        resource = request.match_info.get("resource", "")
+        namespace = request.match_info.get("namespace", "")
+        name = request.match_info.get("name", "")
         user = await self._auth.authenticate(request)
         if user is None:
             raise status.unauthorized()
@@ -69,7 +74,8 @@ class MetricsServer:
         if name:
             objects = [await self._client.get(measured, namespace, name)]
         else:
-            labels, fields = request.query.get("labelSelector", ""), request.query.get("fieldSelector", "")
+            labels = request.query.get("labelSelector", "")
+            fields = request.query.get("fieldSelector", "")
             objects, _ = await self._client.list_all(measured, namespace, label_selector=labels, field_selector=fields)
         items = await (self._of_pods(objects) if resource == "pods" else self._of_nodes(objects))
         if name and not items:

@@ -26,7 +26,8 @@ class Usage(NamedTuple):
 
 def between(first: Reading, last: Reading) -> Usage:
     """A pod is left out while one of its containers has been read only once."""
-    window_s, node = last.at - first.at, last.summary["node"]
+    window_s = last.at - first.at
+    node = last.summary["node"]
     has_true_stamps = first.lead_s == last.lead_s  # processors know nothing of the cluster's clock
     used = _used(first.summary["node"], node, window_s, has_true_stamps)
     if used is None:

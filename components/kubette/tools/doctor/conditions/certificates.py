@@ -110,7 +110,8 @@ def trust(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         known = _by_path(machine)
         for component, flag, judge, judge_flag, why in _TRUST:
-            path, authority = machine.flags(component).get(flag, ""), machine.flags(judge).get(judge_flag, "")
+            path = machine.flags(component).get(flag, "")
+            authority = machine.flags(judge).get(judge_flag, "")
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
                 what = f"{component} --{flag}={path}: x509: certificate signed by unknown authority"
                 yield Seen(machine.name, what, f"{why} ({judge} --{judge_flag}={authority})", f"vi {machine.file_to_edit(component, path)}")
@@ -132,8 +133,10 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
 
 def service_account_key(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
-        apiserver, manager = machine.flags("kube-apiserver"), machine.flags("kube-controller-manager")
-        verify, sign = apiserver.get("service-account-key-file", ""), apiserver.get("service-account-signing-key-file", "")
+        apiserver = machine.flags("kube-apiserver")
+        manager = machine.flags("kube-controller-manager")
+        verify = apiserver.get("service-account-key-file", "")
+        sign = apiserver.get("service-account-signing-key-file", "")
         known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
         for other, who in ((sign, "kube-apiserver"), (manager.get("service-account-private-key-file", ""), "kube-controller-manager")):
             if known.get(verify) and known.get(other) and known[verify] != known[other]:

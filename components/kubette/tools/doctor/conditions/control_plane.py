@@ -88,7 +88,8 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
         version = _version(str(((node.get("status") or {}).get("nodeInfo") or {}).get("kubeletVersion") or ""))
         if version is None or apiserver is None:
             continue
-        name, what = reading.name(node), f"kubelet {version} beside kube-apiserver {apiserver}"
+        name = reading.name(node)
+        what = f"kubelet {version} beside kube-apiserver {apiserver}"
         if releases.is_newer_line(version, apiserver):
             remedy = f"upgrade the control plane first (kubeadm upgrade apply {version}), or: apt-get install kubelet={str(apiserver)[1:]}-1.1"
             yield Seen(name, what, "kubelet must not be newer than kube-apiserver", remedy)
@@ -129,7 +130,8 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
         if (pod["metadata"].get("labels") or {}).get("component") == "kube-apiserver" and (version := _version(_image_tag(pod))):
             versions[version] = (pod.get("spec") or {}).get("nodeName") or "?"
     if versions and max(versions).minor - min(versions).minor > 1:
-        oldest, newest = min(versions), max(versions)
+        oldest = min(versions)
+        newest = max(versions)
         what = f"kube-apiserver {oldest} on {versions[oldest]}, {newest} on {versions[newest]}"
         yield Seen(
             versions[oldest],
@@ -155,11 +157,13 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
 
 def webhook_down(facts: Facts) -> Iterator[Seen]:
     services = {reading.name(s) for s in facts.listed("services")}
-    backed = {
-        f"{s['metadata'].get('namespace')}/{(s['metadata'].get('labels') or {}).get('kubernetes.io/service-name')}"
-        for s in facts.listed("endpointslices")
-        if any((e.get("conditions") or {}).get("ready") is not False for e in s.get("endpoints") or [])
-    }
+    backed = set()
+    for endpoint_slice in facts.listed("endpointslices"):
+        endpoints = endpoint_slice.get("endpoints") or []
+        if any((endpoint.get("conditions") or {}).get("ready") is not False for endpoint in endpoints):
+            metadata = endpoint_slice["metadata"]
+            service = (metadata.get("labels") or {}).get("kubernetes.io/service-name")
+            backed.add(f"{metadata.get('namespace')}/{service}")
     for resource in ("validatingwebhookconfigurations", "mutatingwebhookconfigurations"):
         for configuration in facts.listed(resource):
             for webhook in configuration.get("webhooks") or []:
@@ -185,7 +189,8 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
         conditions = (csr.get("status") or {}).get("conditions") or []
         # Approved at once when anybody approves it at all.
         if not conditions and reading.age_s(csr, facts.now) > 30:
-            name, spec = reading.name(csr), csr.get("spec") or {}
+            name = reading.name(csr)
+            spec = csr.get("spec") or {}
             why = f"{spec.get('username')} asks {spec.get('signerName')} for a certificate, and nobody has approved or denied it"
             yield Seen(f"csr/{name}", "Pending", why, f"kubectl describe csr {name}; kubectl certificate approve {name}")
 

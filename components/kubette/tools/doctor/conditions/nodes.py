@@ -23,7 +23,8 @@ def _machine(facts: Facts, name: str) -> bool:
 
 def not_ready(facts: Facts) -> Iterator[Seen]:
     for node in facts.listed("nodes"):
-        name, ready = reading.name(node), reading.condition(node, "Ready")
+        name = reading.name(node)
+        ready = reading.condition(node, "Ready")
         if ready.get("status") == "True":
             continue
         what = f"NotReady: {ready.get('reason', 'no condition')}: {ready.get('message', 'the kubelet has not reported yet')}"
@@ -79,18 +80,26 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
 def dns_down(facts: Facts) -> Iterator[Seen]:
     if not (facts.knows("services") and facts.knows("deployments")):
         return
-    what, why = "", ""
+    what = ""
+    why = ""
     deployment = next((d for d in facts.listed("deployments") if reading.name(d) == "kube-system/coredns"), None)
     service = next((s for s in facts.listed("services") if reading.name(s) == "kube-system/kube-dns"), None)
     remedy = "kubectl -n kube-system describe deployment coredns"
     if service is None:
-        what, why, remedy = 'services "kube-dns" not found', "pods ask an address that nobody has", "kubeadm init phase addon coredns"
+        what = 'services "kube-dns" not found'
+        why = "pods ask an address that nobody has"
+        remedy = "kubeadm init phase addon coredns"
     elif deployment is None:
-        what, why, remedy = 'deployments.apps "coredns" not found', "the addon is not installed", "kubeadm init phase addon coredns"
+        what = 'deployments.apps "coredns" not found'
+        why = "the addon is not installed"
+        remedy = "kubeadm init phase addon coredns"
     elif (deployment.get("spec") or {}).get("replicas", 1) == 0:
-        what, why, remedy = "coredns 0/0", "it was scaled to 0", "kubectl -n kube-system scale deployment coredns --replicas=2"
+        what = "coredns 0/0"
+        why = "it was scaled to 0"
+        remedy = "kubectl -n kube-system scale deployment coredns --replicas=2"
     elif not (deployment.get("status") or {}).get("availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
-        what, why = f"coredns 0/{deployment['spec'].get('replicas', 1)} available", "its pods do not become Ready"
+        what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
+        why = "its pods do not become Ready"
     if what:
         yield Seen("kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy)
 

@@ -109,19 +109,20 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
 def unnoticed(facts: Facts) -> Iterator[Seen]:
     """Nobody has tried to schedule it."""
     for pod in facts.listed("pods"):
-        spec, status = pod.get("spec") or {}, pod.get("status") or {}
+        spec = pod.get("spec") or {}
+        status = pod.get("status") or {}
         is_tried = bool(reading.condition(pod, "PodScheduled"))
         if status.get("phase") == "Pending" and not spec.get("nodeName") and not is_tried and reading.age_s(pod, facts.now) > UNSCHEDULED_S:
             scheduler = spec.get("schedulerName", "default-scheduler")
             if spec.get("schedulingGates"):
-                why, remedy = "it has scheduling gates: somebody must take them away", "look at spec.schedulingGates"
+                why = "it has scheduling gates: somebody must take them away"
+                remedy = "look at spec.schedulingGates"
             elif scheduler != "default-scheduler":
-                why, remedy = (
-                    f'its schedulerName is "{scheduler}", and no scheduler of that name is at work',
-                    "leave schedulerName out, or start that scheduler",
-                )
+                why = f'its schedulerName is "{scheduler}", and no scheduler of that name is at work'
+                remedy = "leave schedulerName out, or start that scheduler"
             else:
-                why, remedy = "no scheduler is at work, or none has come to it yet", "kubectl get pods -n kube-system | grep scheduler"
+                why = "no scheduler is at work, or none has come to it yet"
+                remedy = "kubectl get pods -n kube-system | grep scheduler"
             yield Seen(_where(pod), "Pending, and no Scheduled or FailedScheduling event", why, remedy)
 
 
@@ -240,12 +241,14 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
             node = (pod.get("spec") or {}).get("nodeName")
             ready = next((reading.condition(n, "Ready") for n in facts.listed("nodes") if reading.name(n) == node), {})
             if metadata.get("finalizers"):
-                why, remedy = f"finalizers hold it: {', '.join(metadata['finalizers'])}", "whoever set them must take them away"
+                why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
+                remedy = "whoever set them must take them away"
             elif ready.get("status") != "True":
                 why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
                 remedy = f"start {node} again, or: kubectl delete pod {metadata['name']} --force{reading.in_namespace(pod)}"
             else:
-                why, remedy = "its kubelet has not reported the end of its containers", f"kubette logs {node} kubelet"
+                why = "its kubelet has not reported the end of its containers"
+                remedy = f"kubette logs {node} kubelet"
             yield Seen(_where(pod), "Terminating", why, remedy)
 
 

@@ -94,7 +94,8 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
 
 def image(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
-        used = {c.get("image", "") for m in facts.machines for c in (each.container for each in m.manifests)}
+        manifests = [manifest for machine in facts.machines for manifest in machine.manifests]
+        used = {manifest.container.get("image", "") for manifest in manifests}
         for manifest in machine.manifests:
             wanted = str(manifest.container.get("image") or "")
             told = [

@@ -8,10 +8,8 @@ from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
 def port_taken(facts: Facts) -> Iterator[Seen]:
     for port in facts.surroundings.get("failedNodePorts") or ():
-        where, remedy = (
-            f"node port {port['port']}/{port['protocol']}",
-            "end the other one: the port is opened as soon as it is free; or take another nodePort",
-        )
+        where = f"node port {port['port']}/{port['protocol']}"
+        remedy = "end the other one: the port is opened as soon as it is free; or take another nodePort"
         yield Seen(where, "it does not answer on the host", port["error"], remedy)
 
 

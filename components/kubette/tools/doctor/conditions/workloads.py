@@ -66,7 +66,8 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
 def target_port(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
         declared = [(port, c) for p in pods[:1] for c in (p.get("spec") or {}).get("containers") or [] for port in c.get("ports") or []]
-        numbers, names = {port.get("containerPort") for port, _ in declared}, {port.get("name") for port, _ in declared} - {None}
+        numbers = {port.get("containerPort") for port, _ in declared}
+        names = {port.get("name") for port, _ in declared} - {None}
         for port in service["spec"].get("ports") or []:
             target = port.get("targetPort", port.get("port"))
             if isinstance(target, str) and not target.isdigit() and pods and target not in names:
@@ -84,16 +85,17 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
         failure = reading.condition(owner, "ReplicaFailure")
         if failure.get("status") == "True" and (owner.get("spec") or {}).get("replicas"):
             message = str(failure.get("message") or "")
-            why, remedy = "admission refuses its pods", f"kubectl describe replicaset {owner['metadata']['name']}{reading.in_namespace(owner)}"
+            why = "admission refuses its pods"
+            remedy = f"kubectl describe replicaset {owner['metadata']['name']}{reading.in_namespace(owner)}"
             if "exceeded quota" in message:
-                why, remedy = "the namespace's ResourceQuota is used up", f"kubectl describe resourcequota{reading.in_namespace(owner)}"
+                why = "the namespace's ResourceQuota is used up"
+                remedy = f"kubectl describe resourcequota{reading.in_namespace(owner)}"
             elif "must specify" in message:
-                why, remedy = (
-                    "the ResourceQuota demands requests and limits that the pod does not state",
-                    "state them, or give the namespace a LimitRange",
-                )
+                why = "the ResourceQuota demands requests and limits that the pod does not state"
+                remedy = "state them, or give the namespace a LimitRange"
             elif "serviceaccount" in message.lower():
-                why, remedy = "the service account that its pods name does not exist", f"kubectl get serviceaccounts{reading.in_namespace(owner)}"
+                why = "the service account that its pods name does not exist"
+                remedy = f"kubectl get serviceaccounts{reading.in_namespace(owner)}"
             yield Seen(f"replicaset/{owner['metadata']['name']}{reading.in_namespace(owner)}", f"{failure.get('reason')}: {message}", why, remedy)
 
 
@@ -109,8 +111,11 @@ def progress(facts: Facts) -> Iterator[Seen]:
 def budget_blocks(facts: Facts) -> Iterator[Seen]:
     """A budget that no drain can ever satisfy; one that is only tight at this moment is no fault."""
     for budget in facts.listed("poddisruptionbudgets"):
-        status, spec = budget.get("status") or {}, budget.get("spec") or {}
-        expected, healthy, desired = (int(status.get(key) or 0) for key in ("expectedPods", "currentHealthy", "desiredHealthy"))
+        status = budget.get("status") or {}
+        spec = budget.get("spec") or {}
+        expected = int(status.get("expectedPods") or 0)
+        healthy = int(status.get("currentHealthy") or 0)
+        desired = int(status.get("desiredHealthy") or 0)
         if expected and not status.get("disruptionsAllowed") and desired >= expected:
             rule = f"minAvailable {spec['minAvailable']}" if "minAvailable" in spec else f"maxUnavailable {spec.get('maxUnavailable')}"
             name = f"poddisruptionbudget/{budget['metadata']['name']}{reading.in_namespace(budget)}"
@@ -124,7 +129,8 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
 def quota_full(facts: Facts) -> Iterator[Seen]:
     for quota in facts.listed("resourcequotas"):
         status = quota.get("status") or {}
-        hard, used = status.get("hard") or {}, status.get("used") or {}
+        hard = status.get("hard") or {}
+        used = status.get("used") or {}
         full = [key for key, limit in hard.items() if str(limit) not in ("0", "0m") and str(used.get(key)) == str(limit)]
         if full:
             name = f"resourcequota/{quota['metadata']['name']}{reading.in_namespace(quota)}"
