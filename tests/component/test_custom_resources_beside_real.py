@@ -15,6 +15,7 @@ from harness import apiserver
 from harness.custom_resources import APPLY, CRDS, MERGE, converting, definition, read, version, widget, widgets
 from harness.eventually import eventually
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 pytestmark = [pytest.mark.needs("kube-apiserver"), pytest.mark.needs("etcd"), pytest.mark.slow]
 
@@ -29,7 +30,7 @@ VOLATILE = re.compile(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\
 def steady(value: Any, name: str = "") -> Any:
     """Without what differs from run to run. Upstream finds errors in the random order of its maps, and conditions come from several controllers."""
     if isinstance(value, dict):
-        if len((value.get("details") or {}).get("causes", ())) > 1:
+        if len(get_in(value, "details", "causes", default=())) > 1:
             value = {**value, "message": value["message"].partition("[")[0]}
         return {key: steady(item, key) for key, item in value.items()}
     if isinstance(value, list):

@@ -36,6 +36,8 @@ BANS = {
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),
     r"^Object = dict\[": ("apimachinery.objects.Object", r"apimachinery/objects\.py"),
     r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.option)", r"^$"),
+    # The accessors of meta.py are called so often that they do without a second call.
+    r"\.get\([^(),]*\) or \{\}\)\.get\(": ("stdx.mappings.get_in", r"apimachinery/meta\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -9,6 +9,7 @@ from typing import Any
 from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 _CORE_EVENTS = GroupVersion("", "v1")
 _HPA_V1 = GroupVersion("autoscaling", "v1")
@@ -61,9 +62,7 @@ def _annotations(obj: Object, changes: dict[str, Any], dropped: tuple[str, ...])
 
 def _is_cpu_utilization(metric: dict[str, Any], value_field: str) -> bool:
     resource = metric.get("resource") or {}
-    return (
-        metric.get("type") == "Resource" and resource.get("name") == "cpu" and (resource.get(value_field) or {}).get("averageUtilization") is not None
-    )
+    return metric.get("type") == "Resource" and resource.get("name") == "cpu" and get_in(resource, value_field, "averageUtilization") is not None
 
 
 def _hpa_to_v1(obj: Object) -> Object:
@@ -98,7 +97,7 @@ def _hpa_to_v1(obj: Object) -> Object:
 def _hpa_to_v2(obj: Object) -> Object:
     spec = dict(obj.get("spec") or {})
     status = dict(obj.get("status") or {})
-    annotations = (obj.get("metadata") or {}).get("annotations") or {}
+    annotations = get_in(obj, "metadata", "annotations") or {}
 
     def carried(name: str, part: str, field: str) -> Any:
         """What is not of its field's type is dropped, as upstream drops it: no schema has seen it, and no list could be answered with it."""

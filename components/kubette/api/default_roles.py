@@ -9,6 +9,7 @@ from importlib import resources
 
 from kubette.api import policy_rules
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 _GROUP = "rbac.authorization.k8s.io"
 AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
@@ -111,7 +112,7 @@ def reconciled(wanted: Object, current: Object | None) -> Object | None:
     """Pure: what must be written so that `current` grants at least `wanted`; None when nothing must be."""
     if current is None:
         return wanted
-    if (current["metadata"].get("annotations") or {}).get(AUTOUPDATE) != "true":
+    if get_in(current["metadata"], "annotations", AUTOUPDATE) != "true":
         return None
     changed = {**current}
     if "roleRef" in wanted:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:
@@ -11,7 +12,7 @@ def required_matches(pod: Object, labels: Mapping[str, str], name: str) -> bool:
     selector = spec.get("nodeSelector") or {}
     if any(labels.get(k) != v for k, v in selector.items()):
         return False
-    affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
+    affinity = get_in(spec, "affinity", "nodeAffinity") or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     if required is None:
         return True

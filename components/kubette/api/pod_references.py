@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from kubette.api.pod_containers import all_containers
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 def references(pod: Object) -> Iterator[tuple[str, str]]:
@@ -20,20 +21,20 @@ def references(pod: Object) -> Iterator[tuple[str, str]]:
 
 def _container_references(container: Object) -> Iterator[tuple[str, str]]:
     for source in container.get("envFrom") or ():
-        yield "configmaps", (source.get("configMapRef") or {}).get("name", "")
-        yield "secrets", (source.get("secretRef") or {}).get("name", "")
+        yield "configmaps", get_in(source, "configMapRef", "name", default="")
+        yield "secrets", get_in(source, "secretRef", "name", default="")
     for variable in container.get("env") or ():
         source = variable.get("valueFrom") or {}
-        yield "configmaps", (source.get("configMapKeyRef") or {}).get("name", "")
-        yield "secrets", (source.get("secretKeyRef") or {}).get("name", "")
+        yield "configmaps", get_in(source, "configMapKeyRef", "name", default="")
+        yield "secrets", get_in(source, "secretKeyRef", "name", default="")
 
 
 def _volume_references(pod: Object, volume: Object) -> Iterator[tuple[str, str]]:
-    yield "secrets", (volume.get("secret") or {}).get("secretName", "")
-    yield "configmaps", (volume.get("configMap") or {}).get("name", "")
-    yield "persistentvolumeclaims", (volume.get("persistentVolumeClaim") or {}).get("claimName", "")
+    yield "secrets", get_in(volume, "secret", "secretName", default="")
+    yield "configmaps", get_in(volume, "configMap", "name", default="")
+    yield "persistentvolumeclaims", get_in(volume, "persistentVolumeClaim", "claimName", default="")
     if "ephemeral" in volume:
         yield "persistentvolumeclaims", ephemeral_claim(pod, volume)
-    for source in (volume.get("projected") or {}).get("sources") or ():
-        yield "secrets", (source.get("secret") or {}).get("name", "")
-        yield "configmaps", (source.get("configMap") or {}).get("name", "")
+    for source in get_in(volume, "projected", "sources") or ():
+        yield "secrets", get_in(source, "secret", "name", default="")
+        yield "configmaps", get_in(source, "configMap", "name", default="")

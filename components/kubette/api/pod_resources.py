@@ -6,6 +6,7 @@ from typing import Any
 from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
+from kubette.stdx.mappings import get_in
 
 Amounts = dict[str, Quantity]
 
@@ -93,4 +94,4 @@ def _raise_to(found: Amounts, floor: Amounts) -> None:
 
 
 def _of(owner: Object, field: str) -> Amounts:
-    return amounts((owner.get("resources") or {}).get(field))
+    return amounts(get_in(owner, "resources", field))

@@ -10,6 +10,7 @@ from kubette.api import pod_resources, volumes
 from kubette.api.pod_resources import Amounts
 from kubette.apimachinery import meta, quantity, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 # Resources that quotas knew before `count/…`: also by their bare name.
 _BARE = frozenset({"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"})
@@ -40,7 +41,7 @@ def usage(group_resource: str, obj: Object, now: float | None = None) -> Amounts
 
 
 def _holds_resources(pod: Object, now: float | None) -> bool:
-    if (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
+    if get_in(pod, "status", "phase") in ("Succeeded", "Failed"):
         return False
     grace_period_s = meta.metadata(pod).get("deletionGracePeriodSeconds")
     if now is None or grace_period_s is None or not meta.is_being_deleted(pod):
@@ -100,7 +101,7 @@ def unsaid(names: Collection[str], spec: Object) -> str:
 
 def _says(owner: Object, name: str) -> bool:
     field, resource = _MUST_BE_SAID[name]
-    return resource in ((owner.get("resources") or {}).get(field) or {})
+    return resource in (get_in(owner, "resources", field) or {})
 
 
 # -- scopes
@@ -110,7 +111,7 @@ def selectors(quota: Object) -> list[Object]:
     """A quota's scopes, all as match expressions."""
     spec = quota.get("spec") or {}
     plain = [{"scopeName": name, "operator": "Exists"} for name in spec.get("scopes") or ()]
-    return plain + list((spec.get("scopeSelector") or {}).get("matchExpressions") or ())
+    return plain + list(get_in(spec, "scopeSelector", "matchExpressions") or ())
 
 
 def covers(quota: Object, group_resource: str, obj: Object) -> bool:
@@ -142,9 +143,9 @@ def attributes_classes(claim: Object) -> set[str]:
     """Return the VolumeAttributesClasses that a claim counts for: the one it wants, the one it has and the one it is changing to."""
     status = claim.get("status") or {}
     names = (
-        (claim.get("spec") or {}).get("volumeAttributesClassName"),
+        get_in(claim, "spec", "volumeAttributesClassName"),
         status.get("currentVolumeAttributesClassName"),
-        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+        get_in(status, "modifyVolumeStatus", "targetVolumeAttributesClassName"),
     )
     return {name for name in names if name}
 
@@ -160,7 +161,7 @@ def _is_best_effort(spec: Object) -> bool:
 def _affinity_terms(spec: Object) -> list[Object]:
     found: list[Object] = []
     for kind in ("podAffinity", "podAntiAffinity"):
-        affinity = (spec.get("affinity") or {}).get(kind) or {}
+        affinity = get_in(spec, "affinity", kind) or {}
         found += affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
         found += [one["podAffinityTerm"] for one in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()]
     return found

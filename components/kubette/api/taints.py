@@ -1,6 +1,7 @@
 """Pure: which taints a pod tolerates."""
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 def toleration_matches(toleration: Object, taint: Object) -> bool:
@@ -15,4 +16,4 @@ def toleration_matches(toleration: Object, taint: Object) -> bool:
 
 
 def tolerates(pod: Object, taint: Object) -> bool:
-    return any(toleration_matches(t, taint) for t in (pod.get("spec") or {}).get("tolerations") or ())
+    return any(toleration_matches(t, taint) for t in get_in(pod, "spec", "tolerations") or ())

@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.apimachinery import meta, quantity, selectors
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
@@ -19,7 +20,7 @@ _CLASS_BEFORE_1_6 = "volume.beta.kubernetes.io/storage-class"
 
 def class_of(obj: Object) -> str:
     """The storage class of a claim or a volume; empty when it has none."""
-    return meta.annotations(obj).get(_CLASS_BEFORE_1_6) or (obj.get("spec") or {}).get("storageClassName") or ""
+    return meta.annotations(obj).get(_CLASS_BEFORE_1_6) or get_in(obj, "spec", "storageClassName") or ""
 
 
 def default_class(classes: Iterable[Object]) -> str:
@@ -87,7 +88,7 @@ def best_match(
             return volume if on_node is None or on_node(volume) else None
         if waits and on_node is None:
             continue
-        if (volume.get("status") or {}).get("phase") != "Available" or (selector and not selector.matches(meta.labels(volume))):
+        if get_in(volume, "status", "phase") != "Available" or (selector and not selector.matches(meta.labels(volume))):
             continue
         if shortcoming(volume, claim) or (on_node is not None and not on_node(volume)):
             continue
@@ -97,7 +98,7 @@ def best_match(
 
 
 def requested(claim: Object) -> quantity.Quantity:
-    return _storage((claim["spec"].get("resources") or {}).get("requests"))
+    return _storage(get_in(claim["spec"], "resources", "requests"))
 
 
 def reserved_for(volume: Object, claim: Object) -> Object:

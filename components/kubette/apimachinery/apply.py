@@ -12,6 +12,7 @@ from kubette.apimachinery import field_set, status, typed
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
+from kubette.stdx.mappings import get_in
 
 APPLY = "Apply"
 UPDATE = "Update"
@@ -160,8 +161,8 @@ def track_update(
     To be called with what the client asked for, defaulted, but before strategies and allocators fill in what the server decides.
     `reset_fields` are paths this endpoint ignores (`("status",)`).
     """
-    given = (new.get("metadata") or {}).get("managedFields")
-    recorded = ((old or {}).get("metadata") or {}).get("managedFields")
+    given = get_in(new, "metadata", "managedFields")
+    recorded = get_in(old or {}, "metadata", "managedFields")
     if old is not None and given is not None and given in ([], [{}]):
         _set_managed(new, {})  # the documented way to clear them
         return
@@ -243,7 +244,7 @@ def check(config: Object, schema: Schema) -> None:
     if errors:
         why = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
         raise status.bad_request(f"failed to create typed patch object ({_describe(config)}): {why}")
-    if (config.get("metadata") or {}).get("managedFields") is not None:
+    if get_in(config, "metadata", "managedFields") is not None:
         raise status.bad_request("metadata.managedFields must be nil")
 
 
@@ -274,7 +275,7 @@ def apply(
     identity = Manager(manager, APPLY, api_version, subresource)
     live_seen = _without_managed_fields(live) if live is not None else {}
     try:
-        managed = decode(((live or {}).get("metadata") or {}).get("managedFields"))
+        managed = decode(get_in(live or {}, "metadata", "managedFields"))
     except (ValueError, AttributeError, TypeError):
         managed = {}
     kept: Trie = {}
@@ -386,7 +387,7 @@ def _group_version(config: Object) -> str:
 
 def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Schema) -> bool:
     """Whether client-side apply set all of these: kubectl's own annotation says so, and kubectl may take over from itself."""
-    text = ((live.get("metadata") or {}).get("annotations") or {}).get(LAST_APPLIED)
+    text = get_in(live, "metadata", "annotations", LAST_APPLIED)
     if not text:
         return False
     try:
@@ -401,7 +402,7 @@ def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Sche
 
 def _keep_last_applied(live: Object, merged: Object, config: Object, manager: str) -> None:
     """While the annotation of client-side apply is there, `kubectl apply --server-side` keeps it up to date for those who go back."""
-    if manager != "kubectl" or LAST_APPLIED not in ((live.get("metadata") or {}).get("annotations") or {}):
+    if manager != "kubectl" or LAST_APPLIED not in (get_in(live, "metadata", "annotations") or {}):
         return
     metadata = merged["metadata"] = dict(merged.get("metadata") or {})
     annotations = metadata["annotations"] = dict(metadata.get("annotations") or {})

@@ -7,13 +7,14 @@ from typing import Any
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"  # its name among the schemas
 ANNOTATIONS_SIZE_MAX = 256 * 1024
 
 
 def generated_name(obj: Object, name_check: Callable[[str], list[str]], path: str = "metadata") -> list[FieldError]:
-    prefix = (obj.get("metadata") or {}).get("generateName")
+    prefix = get_in(obj, "metadata", "generateName")
     if not prefix:
         return []
     return [field_errors.invalid(child(path, "generateName"), prefix, text) for text in name_check(names.mask_trailing_dash(prefix))]

@@ -16,6 +16,7 @@ from kubette.client import resources
 from kubette.client.client_certificates import ClientCertificates, User
 from kubette.client.rest import FAILURES, Client
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+from kubette.stdx.mappings import get_in
 
 ALWAYS_ALLOWED = ("/healthz", "/readyz", "/livez")
 CACHE_TTL_S = 10.0
@@ -134,6 +135,6 @@ class DelegatedAuth:
         if allowed is None and self._reviewer is not None:
             spec = {"user": user.name, "uid": user.uid, "groups": list(user.groups), field: attributes}
             review = await self._reviewer.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": spec})
-            allowed = bool((review.get("status") or {}).get("allowed"))
+            allowed = bool(get_in(review, "status", "allowed"))
             self._verdicts.put(key, allowed)
         return bool(allowed)

@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.client.resources import Discovered, Resource
 from kubette.client.rest import Client
+from kubette.stdx.mappings import get_in
 
 _AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
@@ -37,7 +38,7 @@ async def discover(client: Client) -> Discovery:
 
 def _add_group(found: Discovery, group: dict[str, Any]) -> None:
     """Its versions come by preference; the kinds of a group need not all have the same."""
-    name = (group.get("metadata") or {}).get("name", "")
+    name = get_in(group, "metadata", "name", default="")
     seen: set[str] = set()
     for version in group.get("versions") or ():
         if version.get("freshness") == "Stale":
@@ -45,7 +46,7 @@ def _add_group(found: Discovery, group: dict[str, Any]) -> None:
             found.failed[group_version] = f"stale GroupVersion discovery: {group_version}"
             continue
         for one in version.get("resources") or ():
-            kind = (one.get("responseKind") or {}).get("kind")  # none where only subresources are served
+            kind = get_in(one, "responseKind", "kind")  # none where only subresources are served
             if kind and one["resource"] not in seen:
                 seen.add(one["resource"])
                 resource = Resource(name, version["version"], one["resource"], kind, one.get("scope") == "Namespaced")

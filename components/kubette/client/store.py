@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.meta import split_key
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 __all__ = ["IndexFunction", "Object", "Objects", "Store", "by_controller_uid", "by_namespace", "by_node", "key_of", "split_key"]
 
@@ -27,7 +28,7 @@ def by_controller_uid(obj: Object) -> Iterable[str]:
 
 def by_node(obj: Object) -> Iterable[str]:
     """The node a pod is bound to."""
-    name = (obj.get("spec") or {}).get("nodeName")
+    name = get_in(obj, "spec", "nodeName")
     return (name,) if name else ()
 
 

@@ -4,6 +4,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
 LABEL_LENGTH_MAX = 63
@@ -63,9 +64,9 @@ def _ready_endpoints(endpoint_slice: Object, service: Key) -> list[Endpoint]:
     ports = _ports(endpoint_slice.get("ports"))
     found = []
     for endpoint in endpoint_slice.get("endpoints") or ():
-        if (endpoint.get("conditions") or {}).get("ready") is False:
+        if get_in(endpoint, "conditions", "ready") is False:
             continue
-        pod_name = (endpoint.get("targetRef") or {}).get("name") or ""
+        pod_name = get_in(endpoint, "targetRef", "name") or ""
         if len(pod_name) > LABEL_LENGTH_MAX:
             pod_name = ""
         hostname = endpoint.get("hostname") or ""
@@ -123,7 +124,7 @@ class Directory:
     def set_slice(self, endpoint_slice: Object) -> None:
         self.remove_slice(endpoint_slice)
         key = _key(endpoint_slice)
-        service_name = (endpoint_slice["metadata"].get("labels") or {}).get(SERVICE_NAME)
+        service_name = get_in(endpoint_slice["metadata"], "labels", SERVICE_NAME)
         if not service_name or endpoint_slice.get("addressType") == "FQDN":
             return
         self._slices[key] = _ready_endpoints(endpoint_slice, Key(key.namespace, service_name))
@@ -140,7 +141,7 @@ class Directory:
     def set_pod(self, pod: Object) -> None:
         self.remove_pod(pod)
         key = _key(pod)
-        address = (pod.get("status") or {}).get("podIP")
+        address = get_in(pod, "status", "podIP")
         if address and not pod["metadata"].get("deletionTimestamp"):
             self._pod_addresses.setdefault(key.namespace, {})[key.name] = address
 

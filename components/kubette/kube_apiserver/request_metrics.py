@@ -7,6 +7,7 @@ from aiohttp import web
 from kubette.component_base.metrics import Histogram, Registry, Table
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.request_info import RequestInfo
+from kubette.stdx.mappings import get_in
 
 _BUCKETS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
 _SLI_BUCKETS = _BUCKETS[2:]
@@ -125,7 +126,7 @@ class RequestMetrics:
         states: dict[tuple[str, ...], float] = {}
         for record in found.store.cacher.items.values():
             service = record.object()
-            conditions = (service.get("status") or {}).get("conditions") or ()
+            conditions = get_in(service, "status", "conditions") or ()
             is_available = any(one.get("type") == "Available" and one.get("status") == "True" for one in conditions)
             states[(str(service["metadata"]["name"]),)] = float(not is_available)
         return states

@@ -7,6 +7,7 @@ import orjson
 
 from kubette.apimachinery import meta, names
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 HASH_LABEL = "controller-revision-hash"
 STATEFUL_HASH_LABEL = "controller.kubernetes.io/hash"  # on the revisions of a StatefulSet, but not on its pods
@@ -82,7 +83,7 @@ def hash_of(revision: Object) -> str:
 
 
 def history_limit(owner: Object) -> int:
-    return int((owner.get("spec") or {}).get("revisionHistoryLimit", 10))
+    return int(get_in(owner, "spec", "revisionHistoryLimit", default=10))
 
 
 def next_number(revisions: Sequence[Object]) -> int:

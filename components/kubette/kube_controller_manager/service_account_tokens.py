@@ -10,6 +10,7 @@ from kubette.apimachinery import status
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
 EXPIRATION_S = 3600
@@ -48,7 +49,7 @@ class ServiceAccountTokens:
             await self._ensure_account()
             answer = await self._request(body)
         self._token = answer["status"]["token"]
-        life_s = float((answer.get("spec") or {}).get("expirationSeconds") or EXPIRATION_S)
+        life_s = float(get_in(answer, "spec", "expirationSeconds") or EXPIRATION_S)
         self._renew_at = self._clock.monotonic() + life_s * RENEW_AFTER
 
     async def _request(self, body: dict[str, Any]) -> dict[str, Any]:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
 _PROXY_NAME = "service.kubernetes.io/service-proxy-name"
@@ -65,7 +66,7 @@ def _source_ranges(service: Object) -> tuple[str, ...]:
     """Of a load balancer; an annotation is the older way to write them."""
     if service["spec"].get("type") != "LoadBalancer":
         return ()
-    annotation = (service["metadata"].get("annotations") or {}).get(_SOURCE_RANGES, "")
+    annotation = get_in(service["metadata"], "annotations", _SOURCE_RANGES, default="")
     found = service["spec"].get("loadBalancerSourceRanges") or annotation.split(",")
     return tuple(network for each in found if (network := _ipv4_network(each)))
 
@@ -97,7 +98,7 @@ def service_ports(services: Iterable[Object], slices: Sequence[Object], node: st
     """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules. `here` is the node and the zone whose hints count."""
     by_service: dict[tuple[str, str], list[Object]] = {}
     for each in slices:
-        name = (each["metadata"].get("labels") or {}).get(SERVICE_NAME)
+        name = get_in(each["metadata"], "labels", SERVICE_NAME)
         if name and each.get("addressType", "IPv4") == "IPv4":
             by_service.setdefault((each["metadata"]["namespace"], name), []).append(each)
     found = []
@@ -115,8 +116,8 @@ def _service_port(service: Object, port: Object, slices: Sequence[Object], node:
     endpoints = [e for each in slices for e in _endpoints(each, port, node)]
     affinity = 0
     if spec.get("sessionAffinity") == "ClientIP":
-        affinity = ((spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}).get("timeoutSeconds") or 10800
-    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+        affinity = get_in(spec, "sessionAffinityConfig", "clientIP", "timeoutSeconds") or 10800
+    ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
     external = spec.get("type") in ("NodePort", "LoadBalancer")
     return ServicePort(
         metadata["namespace"],

@@ -12,6 +12,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.flags import FlagSet, parse_duration
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import conntrack, node_port_addresses
+from kubette.stdx.mappings import get_in
 
 _MODES = ("", "iptables", "nftables", "userspace")
 
@@ -105,7 +106,7 @@ def load(options: Options) -> Config:
     mode = document.get("mode") or options.proxy_mode
     connection = document.get("clientConnection") or {}
     section = document.get("nftables" if mode == "nftables" else "iptables") or {}
-    if verbosity := (document.get("logging") or {}).get("verbosity"):
+    if verbosity := get_in(document, "logging", "verbosity"):
         logs.set_verbosity(int(verbosity))
     if mode == "ipvs":
         log.warning("Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy")
@@ -134,7 +135,7 @@ def load(options: Options) -> Config:
         _seconds(section.get("syncPeriod"), options.iptables_sync_period),
         options.cleanup,
         features,
-        (document.get("iptables") or {}).get("localhostNodePorts") is not False,
+        get_in(document, "iptables", "localhostNodePorts") is not False,
         tuple(addresses),
         _conntrack_timeouts(document.get("conntrack") or {}, options),
     )

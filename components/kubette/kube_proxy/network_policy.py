@@ -12,6 +12,7 @@ from typing import Any
 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector, from_label_selector
+from kubette.stdx.mappings import get_in
 
 Range = tuple[int, int]  # of addresses as numbers, both ends included
 
@@ -120,7 +121,7 @@ def is_isolated(pod: Object, policies: Iterable[Object]) -> bool:
     """Whether any policy selects it."""
     labels = pod["metadata"].get("labels") or {}
     namespace = pod["metadata"]["namespace"]
-    selectors = [(policy.get("spec") or {}).get("podSelector") or {} for policy in policies if policy["metadata"]["namespace"] == namespace]
+    selectors = [get_in(policy, "spec", "podSelector") or {} for policy in policies if policy["metadata"]["namespace"] == namespace]
     try:
         return any(from_label_selector(selector).matches(labels) for selector in selectors)
     except _UNREADABLE:

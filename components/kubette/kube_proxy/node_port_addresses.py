@@ -4,6 +4,7 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 EVERY = ("0.0.0.0",)
 PRIMARY = "primary"
@@ -31,7 +32,7 @@ def _is_cidr(text: str) -> bool:
 def choose(wanted: Sequence[str], node: Object, of_machine: Iterable[str]) -> tuple[str, ...]:
     """`EVERY`, or some addresses, perhaps none."""
     if PRIMARY in wanted:
-        known = (node.get("status") or {}).get("addresses") or ()
+        known = get_in(node, "status", "addresses") or ()
         return tuple(a["address"] for kind in ("InternalIP", "ExternalIP") for a in known if a["type"] == kind and ":" not in a["address"])[:1]
     networks = [ipaddress.ip_network(each, strict=False) for each in wanted if ":" not in each]
     if not networks or any(network.prefixlen == 0 for network in networks):

@@ -17,6 +17,7 @@ from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -64,7 +65,7 @@ class Proxier:
         self.last_updated = 0.0
 
     def _node_changed(self, node: Object) -> None:
-        here = (self._here[0], (node["metadata"].get("labels") or {}).get("topology.kubernetes.io/zone", ""))
+        here = (self._here[0], get_in(node["metadata"], "labels", "topology.kubernetes.io/zone", default=""))
         network = (self.pod_network(), self._node_port_ips())
         if (here, network) != (self._here, self._known_network):
             self._here = here
@@ -81,12 +82,13 @@ class Proxier:
         node = self._nodes.get(self._node)
         if node is None:
             return True
-        taints = (node.get("spec") or {}).get("taints") or ()
+        taints = get_in(node, "spec", "taints") or ()
         return not node["metadata"].get("deletionTimestamp") and all(t["key"] != "ToBeDeletedByClusterAutoscaler" for t in taints)
 
     def pod_network(self) -> str:
         """The addresses of this node's pods, nothing while they are not known."""
-        return str(((self._nodes.get(self._node) or {}).get("spec") or {}).get("podCIDR") or "")
+        node = self._nodes.get(self._node) or {}
+        return str(get_in(node, "spec", "podCIDR") or "")
 
     def _node_port_ips(self) -> tuple[str, ...]:
         return node_port_addresses.choose(self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine())

@@ -7,6 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.component_base.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 _FAMILY = "IPv4"
@@ -47,7 +48,7 @@ class SyncMetrics:
 
     def endpoints_changed(self, each: Object) -> None:
         self._count("endpoint")
-        moment = (each["metadata"].get("annotations") or {}).get(_TRIGGER_TIME, "")
+        moment = get_in(each["metadata"], "annotations", _TRIGGER_TIME, default="")
         key = meta.key(each)
         if moment and self._seen.get(key) != moment:
             self._triggered.append(timestamps.parse_time(moment))

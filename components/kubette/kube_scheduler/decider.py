@@ -18,6 +18,7 @@ from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Sched
 from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -69,7 +70,7 @@ class Decider:
         """Matches the pods that belong together with this one: by its services and its controller."""
         namespace = meta.namespace(pod)
         labels = meta.labels(pod).items()
-        served = ((service.get("spec") or {}).get("selector") for service in self._services.store.by_index("namespace", namespace))
+        served = (get_in(service, "spec", "selector") for service in self._services.store.by_index("namespace", namespace))
         found = [{"matchLabels": selector} for selector in served if selector and selector.items() <= labels]
         owner = meta.controller_of(pod)
         if owner and (informer := self._controllers.get(owner["kind"])) and (controller := informer.get(f"{namespace}/{owner['name']}")):

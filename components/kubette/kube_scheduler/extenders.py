@@ -15,6 +15,7 @@ from kubette.client.transport import TransportError
 from kubette.kube_scheduler.framework import MAX_SCORE, Rejection, SchedulingError
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.preemption import Candidate
+from kubette.stdx.mappings import get_in
 
 TIMEOUT_S = 5.0
 _SCORE_MAX = 10
@@ -38,7 +39,7 @@ class Extender:
 
     def is_asked(self, pod: Object, verb: str) -> bool:
         containers = (one for group in ("containers", "initContainers") for one in pod["spec"].get(group) or ())
-        named = (name for one in containers for side in ("requests", "limits") for name in (one.get("resources") or {}).get(side) or ())
+        named = (name for one in containers for side in ("requests", "limits") for name in get_in(one, "resources", side) or ())
         return bool(self._config.get(verb)) and (not self._managed or not self._managed.isdisjoint(named))
 
     async def filter(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:

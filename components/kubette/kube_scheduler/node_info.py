@@ -11,6 +11,7 @@ from kubette.api import pod_resources
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
+from kubette.stdx.mappings import get_in
 
 Amounts = dict[str, int]
 
@@ -32,8 +33,7 @@ def ranked_requests(pod: Object) -> Amounts:
     spec = dict(pod["spec"])
     for group in ("containers", "initContainers"):
         spec[group] = [
-            {**one, "resources": {"requests": _RANKED_AT_LEAST | ((one.get("resources") or {}).get("requests") or {})}}
-            for one in spec.get(group) or ()
+            {**one, "resources": {"requests": _RANKED_AT_LEAST | (get_in(one, "resources", "requests") or {})}} for one in spec.get(group) or ()
         ]
     return requests({**pod, "spec": spec})
 
@@ -57,7 +57,7 @@ def host_ports(pod: Object) -> Iterator[tuple[str, str, int]]:
 
 
 def is_terminal(pod: Object) -> bool:
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+    return get_in(pod, "status", "phase") in ("Succeeded", "Failed")
 
 
 class Observer(Protocol):
@@ -95,7 +95,7 @@ class NodeInfo:
     def set_node(self, node: Object) -> None:
         status = node.get("status") or {}
         self.node, self.name, self.labels = node, meta.name(node), meta.labels(node)
-        self.taints = (node.get("spec") or {}).get("taints") or []
+        self.taints = get_in(node, "spec", "taints") or []
         self.images = {name: image.get("sizeBytes", 0) for image in status.get("images") or () for name in image.get("names") or ()}
         self.allocatable = _amounts(pod_resources.amounts(status.get("allocatable") or status.get("capacity")))
         if self.observer is not None:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import NodeInfo, priority
+from kubette.stdx.mappings import get_in
 
 
 @dataclass(slots=True)
@@ -62,4 +63,4 @@ class Nominations:
 
 
 def _nominated_node(pod: Object) -> str:
-    return (pod.get("status") or {}).get("nominatedNodeName") or ""
+    return get_in(pod, "status", "nominatedNodeName") or ""

@@ -9,6 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, priority
 from kubette.kube_scheduler.plugins.dynamic_resources import NOTHING_TO_DEALLOCATE, DynamicResources
+from kubette.stdx.mappings import get_in
 
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")
 _NO_VICTIMS = unresolvable("No preemption victims found for incoming pod")
@@ -105,7 +106,7 @@ def _victims_on(profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapsho
 
 def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple[list[Object], list[Object]]:
     """(pods whose eviction would break a budget, the others); each budget is spent as pods are counted."""
-    left = {id(b): int((b.get("status") or {}).get("disruptionsAllowed") or 0) for b in budgets}
+    left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets}
     broken: list[Object] = []
     fine: list[Object] = []
     for pod in sorted(pods, key=_importance):
@@ -118,10 +119,10 @@ def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple
 
 def _spends(pod: Object, budget: Object) -> bool:
     """Whether evicting the pod takes from the budget. A pod that the budget lists as disrupted has been taken from it already."""
-    selector = (budget.get("spec") or {}).get("selector")
+    selector = get_in(budget, "spec", "selector")
     if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
         return False
-    if meta.name(pod) in ((budget.get("status") or {}).get("disruptedPods") or {}):
+    if meta.name(pod) in (get_in(budget, "status", "disruptedPods") or {}):
         return False
     return selectors.from_label_selector(selector).matches(meta.labels(pod))
 
@@ -133,7 +134,7 @@ def _is_being_preempted(pod: Object) -> bool:
 
 def _started_at(pod: Object) -> float:
     """A pod that has not started is the youngest."""
-    start_time = (pod.get("status") or {}).get("startTime")
+    start_time = get_in(pod, "status", "startTime")
     return timestamps.parse_time(start_time) if start_time else math.inf
 
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kubette.kubeadm import feature_gates, images, schemas, validation
+from kubette.stdx.mappings import get_in
 
 API_PORT = 6443
 KUBERNETES_DIR = "/etc/kubernetes"
@@ -231,7 +232,7 @@ class Cluster:
         api_server = dict(document.get("apiServer") or {})
         sans = tuple(api_server.pop("certSANs", None) or ())
         parts = {name: document.get(name) for name in ("controllerManager", "scheduler", "dns", "proxy")}
-        parts |= {"apiServer": api_server, "etcd": (document.get("etcd") or {}).get("local")}
+        parts |= {"apiServer": api_server, "etcd": get_in(document, "etcd", "local")}
         return cls(
             kubernetes_version=document["kubernetesVersion"],
             cluster_name=document.get("clusterName") or "kubernetes",
@@ -246,7 +247,7 @@ class Cluster:
             certificate_validity=document.get("certificateValidityPeriod") or "8760h0m0s",
             encryption_algorithm=document.get("encryptionAlgorithm") or ENCRYPTION_ALGORITHMS[0],
             feature_gates=document.get("featureGates") or {},
-            etcd_external=(document.get("etcd") or {}).get("external") or {},
+            etcd_external=get_in(document, "etcd", "external") or {},
             components={name: part for name, part in parts.items() if part},
         )
 

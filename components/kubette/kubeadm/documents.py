@@ -12,6 +12,7 @@ from kubette.api.releases import Release
 from kubette.kubeadm import config, schemas, timeouts, validation
 from kubette.kubeadm.config import API_PORT, Cluster, ConfigError
 from kubette.stdx import go_yaml
+from kubette.stdx.mappings import get_in
 
 _COMPONENT_GROUPS = {"KubeletConfiguration": "kubelet.config.k8s.io", "KubeProxyConfiguration": "kubeproxy.config.k8s.io"}
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
@@ -31,7 +32,7 @@ class Documents:
         """Of a kubeadm of release `own`. Raises ConfigError for values that no cluster can have."""
         document = dict(self.by_kind.get("ClusterConfiguration") or {})
         document["kubernetesVersion"] = resolve_version(document.get("kubernetesVersion") or DEFAULT_VERSION, own)
-        endpoint = (self.by_kind.get("InitConfiguration") or {}).get("localAPIEndpoint") or {}
+        endpoint = get_in(self.by_kind, "InitConfiguration", "localAPIEndpoint") or {}
         return Cluster.from_dict(document).settled(endpoint.get("bindPort") or API_PORT)
 
 
@@ -79,7 +80,7 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
             if version not in schemas.versions_of(kind):
                 raise ConfigError(f'no kind "{kind}" is registered for version "{group}/{version}"')
             found[kind] = _decode(part, kind, version)
-            wait = wait or (part.get("apiServer") or {}).get("timeoutForControlPlane", "")
+            wait = wait or get_in(part, "apiServer", "timeoutForControlPlane", default="")
         elif _COMPONENT_GROUPS.get(kind) == group:
             found[kind] = part
         else:
@@ -111,7 +112,7 @@ def _decode(part: dict[str, Any], kind: str, version: str) -> dict[str, Any]:
     if problems:
         identity = f'schema.GroupVersionKind{{Group:"{schemas.GROUP}", Version:"{version}", Kind:"{kind}"}}'
         raise ConfigError(f"error unmarshaling configuration {identity}: strict decoding error: {', '.join(problems)}")
-    if (part.get("etcd") or {}).get("local") is not None and part["etcd"].get("external") is not None:
+    if get_in(part, "etcd", "local") is not None and part["etcd"].get("external") is not None:
         raise ConfigError('etcd: Invalid value: "": .Etcd.Local and .Etcd.External are mutually exclusive')
     config.refuse(_problems(part))
     return schemas.to_latest(part, version)
@@ -119,7 +120,7 @@ def _decode(part: dict[str, Any], kind: str, version: str) -> dict[str, Any]:
 
 def _problems(part: dict[str, Any]) -> Iterator[str]:
     for owner in ("nodeRegistration", "apply", "node"):
-        policy = (part.get(owner) or {}).get("imagePullPolicy")
+        policy = get_in(part, owner, "imagePullPolicy")
         if policy and policy not in PULL_POLICIES:
             yield validation.invalid(f"{owner}.imagePullPolicy", policy, "invalid pull policy")
     authority = part.get("caCertPath")

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from kubette.stdx.mappings import get_in
+
 GROUP: Final = "kubeadm.k8s.io"
 LATEST: Final = "v1beta4"
 # Upstream's v1.37 reads v1beta3 no more. Ours does in every release, with the warning that upstream's has had since v1.31: what is written about
@@ -235,7 +237,7 @@ def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
         # v1beta4 has this one among InitConfiguration's timeouts (documents.load).
         if document.get("apiServer"):
             document["apiServer"].pop("timeoutForControlPlane", None)
-        local = (document.get("etcd") or {}).get("local")
+        local = get_in(document, "etcd", "local")
         if local:
             document["etcd"] = {**document["etcd"], "local": _listed(local, "extraArgs")}
     else:

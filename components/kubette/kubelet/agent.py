@@ -38,6 +38,7 @@ from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.cluster_time import ClusterClock
+from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -245,7 +246,7 @@ class Agent:
         own = [c for c in known.get("conditions") or () if status_patch.is_kubelets(c)]
         own_types = pod_status.OWN_CONDITIONS | {c["type"] for c in own}
         api = self._pods.api_pod(pod) or pod
-        others = [c for c in (api.get("status") or {}).get("conditions") or () if c["type"] not in own_types]
+        others = [c for c in get_in(api, "status", "conditions") or () if c["type"] not in own_types]
         return {**pod, "status": {**known, "conditions": own + others}}
 
     def _inputs_of(self, pod: Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
@@ -500,4 +501,4 @@ def meaningful_change(old: Pod, new: Pod) -> bool:
 def _gates(pod: Pod) -> list[tuple[str, str]]:
     """Conditions of others that readiness depends on."""
     wanted = {g["conditionType"] for g in pod["spec"].get("readinessGates") or []}
-    return [(c["type"], c.get("status", "")) for c in (pod.get("status") or {}).get("conditions") or [] if c["type"] in wanted]
+    return [(c["type"], c.get("status", "")) for c in get_in(pod, "status", "conditions") or [] if c["type"] in wanted]

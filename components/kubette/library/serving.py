@@ -12,6 +12,7 @@ from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
+from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
 TIMEOUT_S = 240.0
@@ -41,8 +42,8 @@ def have_leaders(leases: Collection[Object], since: float) -> bool:
 
 def runs(pod: Object, since: float) -> bool:
     """A container's start is told in whole seconds."""
-    containers = (pod.get("status") or {}).get("containerStatuses") or []
-    started = [_time((container["state"].get("running") or {}).get("startedAt")) for container in containers]
+    containers = get_in(pod, "status", "containerStatuses") or []
+    started = [_time(get_in(container["state"], "running", "startedAt")) for container in containers]
     return "deletionTimestamp" not in pod["metadata"] and meta.is_condition_true(pod, "Ready") and min(started, default=0) >= math.floor(since)
 
 

@@ -1,7 +1,22 @@
-"""Pure: mappings within mappings, as configuration files are."""
+"""Pure: mappings within mappings, such as API objects and configuration files."""
 
 from collections.abc import Mapping
 from typing import Any
+
+
+def get_in(mapping: Mapping[Any, Any], outer: Any, inner: Any, *deeper: Any, default: Any = None) -> Any:
+    """Return `mapping[outer][inner]...`, or `default` if a key on the way is missing.
+
+    A level on the way that is null or empty counts as missing, as it does in an API object. The last value is returned
+    as it is, even if it is None: `get_in(pod, "status", "phase")`.
+    """
+    level = mapping.get(outer)
+    for key in deeper:
+        if not level:
+            return default
+        level = level.get(inner)
+        inner = key
+    return level.get(inner, default) if level else default
 
 
 def merged(defaults: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:

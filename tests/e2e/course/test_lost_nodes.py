@@ -23,6 +23,7 @@ from harness.lost_nodes import (
     timings,
     wait_unknown,
 )
+from kubette.stdx.mappings import get_in
 
 
 @contextmanager
@@ -52,7 +53,7 @@ def bare_pod(name: str, node: str, tolerated_s: int | None = None) -> dict[str, 
 
 def ready_endpoints(kubectl: Kubectl, service: str) -> int:
     slices = kubectl.json("get", "endpointslices", "-l", f"kubernetes.io/service-name={service}")["items"]
-    return sum(bool((e.get("conditions") or {}).get("ready")) for one in slices for e in one.get("endpoints") or [])
+    return sum(bool(get_in(e, "conditions", "ready")) for one in slices for e in one.get("endpoints") or [])
 
 
 def restarts(pod: dict[str, Any]) -> int:

@@ -11,6 +11,7 @@ from kubette.client import client_certificates, resources, rest
 from kubette.cluster.errors import PhaseError
 from kubette.kubeadm import addons, cluster_api
 from kubette.machines import spec
+from kubette.stdx.mappings import get_in
 
 
 def offer(kubeconfig: Path) -> None:
@@ -37,4 +38,4 @@ async def _wants_metrics(api: rest.Client) -> bool:
     """Where nobody else serves them, and the API server has a front proxy to name its users."""
     registered, _ = await api.list_all(resources.APISERVICES, field_selector="metadata.name=v1beta1.metrics.k8s.io")
     published = await api.get(resources.CONFIGMAPS, client_certificates.NAMESPACE, client_certificates.CONFIG_MAP)
-    return not registered and bool((published.get("data") or {}).get("requestheader-client-ca-file"))
+    return not registered and bool(get_in(published, "data", "requestheader-client-ca-file"))

@@ -12,6 +12,7 @@ from typing import Any
 from kubette.client import reflector, resources, rest
 from kubette.client.kubeconfig import from_file
 from kubette.stdx import patience, tasks
+from kubette.stdx.mappings import get_in
 
 LEASE_NAMESPACE = "kube-node-lease"
 API_PAUSE_S = 0.1
@@ -36,10 +37,10 @@ class _Mirror:
 
 def is_ready(node: dict[str, Any] | None, lease: dict[str, Any] | None, since: float) -> bool:
     """Ready, and alive after `since` (Unix time): the kubelet renewed its lease since the machine started."""
-    conditions = ((node or {}).get("status") or {}).get("conditions") or []
+    conditions = get_in(node or {}, "status", "conditions") or []
     if not any(c.get("type") == "Ready" and c.get("status") == "True" for c in conditions):
         return False
-    renewed = ((lease or {}).get("spec") or {}).get("renewTime")
+    renewed = get_in(lease or {}, "spec", "renewTime")
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
 

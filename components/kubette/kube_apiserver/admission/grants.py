@@ -12,6 +12,7 @@ from kubette.apimachinery import meta
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.rbac import Rbac
+from kubette.stdx.mappings import get_in
 
 _RBAC = "rbac.authorization.k8s.io"
 _CERTIFICATES = "certificates.k8s.io"
@@ -76,8 +77,8 @@ class OwnerReferencesPermissionEnforcement(Plugin):
         return attrs.operation in (Operation.create, Operation.update) and not is_status
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        new = ((attrs.object or {}).get("metadata") or {}).get("ownerReferences") or []
-        old = ((attrs.old_object or {}).get("metadata") or {}).get("ownerReferences") or []
+        new = get_in(attrs.object or {}, "metadata", "ownerReferences") or []
+        old = get_in(attrs.old_object or {}, "metadata", "ownerReferences") or []
         if new == old:
             return
         if attrs.operation is Operation.update:  # who makes a thing could as well not have made it

@@ -15,6 +15,7 @@ from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission.reinvocation import Reinvocation
 from kubette.kube_apiserver.auth.interfaces import UserInfo
+from kubette.stdx.mappings import get_in
 
 
 class Operation(StrEnum):
@@ -145,5 +146,5 @@ class Chain:
 
 def forbidden(attrs: AdmissionAttributes, reason: str) -> ApiError:
     """`pods "web" is forbidden: <reason>`, 403."""
-    name = attrs.name or ((attrs.object or {}).get("metadata") or {}).get("generateName", "")
+    name = attrs.name or get_in(attrs.object or {}, "metadata", "generateName", default="")
     return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, name, reason)

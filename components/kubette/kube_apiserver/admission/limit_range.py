@@ -7,6 +7,7 @@ from kubette.api import pod_resources
 from kubette.api.pod_resources import Amounts
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
+from kubette.stdx.mappings import get_in
 
 ANNOTATION = "kubernetes.io/limit-ranger"
 # Larger numbers are compared in whole units, as upstream does; it shows in the ratio.
@@ -24,7 +25,7 @@ def set_defaults(pod: Object, items: Iterable[Object]) -> None:
     for field, noun in (("containers", "container"), ("initContainers", "init container")):
         for container in pod["spec"].get(field) or ():
             for kind, amounts in defaults.items():
-                given = (container.get("resources") or {}).get(kind) or {}
+                given = get_in(container, "resources", kind) or {}
                 missing = sorted(amounts.keys() - given.keys())
                 if missing:
                     container["resources"] = {**(container.get("resources") or {}), kind: given | {name: amounts[name] for name in missing}}
@@ -52,7 +53,7 @@ def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
 
 def of_claim(claim: Object, items: Iterable[Object]) -> list[str]:
     """A claim has requests only: its size."""
-    requests = pod_resources.amounts(((claim.get("spec") or {}).get("resources") or {}).get("requests"))
+    requests = pod_resources.amounts(get_in(claim, "spec", "resources", "requests"))
     found: list[str] = []
     for item in items:
         if item["type"] == "PersistentVolumeClaim":

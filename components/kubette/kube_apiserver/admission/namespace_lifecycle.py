@@ -3,6 +3,7 @@
 from kubette.apimachinery import status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _IMMORTAL = ("default", "kube-system", "kube-public")
 
@@ -25,7 +26,7 @@ class NamespaceLifecycle(Plugin):
         namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
         if namespace is None:
             raise status.not_found("namespaces", attrs.namespace)
-        if (namespace.get("status") or {}).get("phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):
+        if get_in(namespace, "status", "phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):
             error = forbidden(attrs, f"unable to create new content in namespace {attrs.namespace} because it is being terminated")
             error.details.setdefault("causes", []).append(
                 {"reason": "NamespaceTerminating", "message": f"namespace {attrs.namespace} is being terminated", "field": "metadata.namespace"}

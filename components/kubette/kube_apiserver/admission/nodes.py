@@ -7,6 +7,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.node import node_name
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _NOT_READY_TAINT = {"effect": "NoSchedule", "key": "node.kubernetes.io/not-ready"}
 # Labels below kubernetes.io and k8s.io that a kubelet may set on its own Node.
@@ -113,13 +114,13 @@ class NodeRestriction(Plugin):
                 raise forbidden(attrs, f'node "{node}" can only create pods with a controller owner reference set to itself')
         elif attrs.operation is Operation.delete:
             pod = attrs.old_object or await self._lister.get("", "pods", attrs.namespace, attrs.name)
-            if pod is not None and (pod.get("spec") or {}).get("nodeName") != node:
+            if pod is not None and get_in(pod, "spec", "nodeName") != node:
                 raise forbidden(attrs, f'node "{node}" can only delete pods with spec.nodeName set to itself')
         else:
             raise forbidden(attrs, f"unexpected operation {attrs.operation}")
 
     def _pod_status(self, attrs: AdmissionAttributes, node: str) -> None:
-        if attrs.old_object is not None and (attrs.old_object.get("spec") or {}).get("nodeName") != node:
+        if attrs.old_object is not None and get_in(attrs.old_object, "spec", "nodeName") != node:
             raise forbidden(attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself')
         before = (attrs.old_object or {}).get("metadata", {}).get("labels") or {}
         after = (attrs.object or {}).get("metadata", {}).get("labels") or {}
@@ -128,7 +129,7 @@ class NodeRestriction(Plugin):
 
     async def _eviction(self, attrs: AdmissionAttributes, node: str) -> None:
         pod = await self._lister.get("", "pods", attrs.namespace, attrs.name)
-        if pod is not None and (pod.get("spec") or {}).get("nodeName") != node:
+        if pod is not None and get_in(pod, "spec", "nodeName") != node:
             raise forbidden(attrs, f'node "{node}" can only evict pods with spec.nodeName set to itself')
 
     def _node(self, attrs: AdmissionAttributes, node: str) -> None:
@@ -173,4 +174,4 @@ class NodeRestriction(Plugin):
 
 
 def _taints(node: dict[str, Any] | None) -> list[Any]:
-    return ((node or {}).get("spec") or {}).get("taints") or []
+    return get_in(node or {}, "spec", "taints") or []

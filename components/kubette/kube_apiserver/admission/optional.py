@@ -7,6 +7,7 @@ from kubette.apimachinery import status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ensure, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _HOSTNAME = "kubernetes.io/hostname"
 _NODE_SELECTOR = "scheduler.alpha.kubernetes.io/node-selector"
@@ -50,8 +51,8 @@ class DenyServiceExternalIPs(Plugin):
         return attrs.operation in (Operation.create, Operation.update) and (attrs.group, attrs.resource, attrs.subresource) == ("", "services", "")
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        new = set(((attrs.object or {}).get("spec") or {}).get("externalIPs") or ())
-        old = set(((attrs.old_object or {}).get("spec") or {}).get("externalIPs") or ())
+        new = set(get_in(attrs.object or {}, "spec", "externalIPs") or ())
+        old = set(get_in(attrs.old_object or {}, "spec", "externalIPs") or ())
         if new - old:
             raise forbidden(attrs, "Use of external IPs is denied by admission control")
 
@@ -64,7 +65,7 @@ class ExtendedResourceToleration(OnPodCreate):
     async def admit(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
         spec = attrs.object["spec"]
-        asked = {name for one in without_ephemeral(spec) for name in (one.get("resources") or {}).get("requests") or {} if _is_extended(name)}
+        asked = {name for one in without_ephemeral(spec) for name in get_in(one, "resources", "requests") or {} if _is_extended(name)}
         given: list[dict[str, Any]] = spec.get("tolerations") or []
         more = [{"key": name, "operator": "Exists"} for name in sorted(asked)]
         more = [one for one in more if one not in given]
@@ -87,7 +88,7 @@ class LimitPodHardAntiAffinityTopology(Plugin):
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
-        affinity = (attrs.object["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
+        affinity = get_in(attrs.object["spec"], "affinity", "podAntiAffinity") or {}
         for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
             key = term.get("topologyKey")
             if key != _HOSTNAME:

@@ -6,6 +6,7 @@ from kubette.apimachinery import codec
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 DEFAULTS = "scheduler.alpha.kubernetes.io/defaultTolerations"
 ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
@@ -38,7 +39,7 @@ class PodTolerationRestriction(Plugin):
 
     async def _of_namespace(self, attrs: AdmissionAttributes, annotation: str) -> list[Object] | None:
         namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
-        text = ((namespace or {}).get("metadata", {}).get("annotations") or {}).get(annotation)
+        text = get_in((namespace or {}).get("metadata", {}), "annotations", annotation)
         if text is None:
             return None
         try:

@@ -8,6 +8,7 @@ from typing import Any
 from kubette.api.pod_containers import without_ephemeral
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _TOKEN_VOLUME = "kube-api-access-"
 _TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -52,7 +53,7 @@ class ServiceAccount(OnPodCreate):
         account = await self._account(attrs.namespace, name)
         if account is None:
             raise forbidden(attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found')
-        if (account["metadata"].get("annotations") or {}).get(_ENFORCE_SECRETS) == "true":
+        if get_in(account["metadata"], "annotations", _ENFORCE_SECRETS) == "true":
             fault = next(unmountable(account, spec), None)
             if fault is not None:
                 raise forbidden(attrs, fault)
@@ -95,17 +96,17 @@ def unmountable(account: dict[str, Any], spec: dict[str, Any]) -> Iterator[str]:
     allowed = {one.get("name") for one in account.get("secrets") or ()}
     why = f"is not allowed because service account {account['metadata']['name']} does not reference that"
     for volume in spec.get("volumes") or ():
-        name = (volume.get("secret") or {}).get("secretName")
+        name = get_in(volume, "secret", "secretName")
         if name and name not in allowed:
             yield f'volume with secret.secretName="{name}" {why} secret'
     for field, noun in (("initContainers", "init container"), ("containers", "container")):
         for container in spec.get(field) or ():
             for variable in container.get("env") or ():
-                name = ((variable.get("valueFrom") or {}).get("secretKeyRef") or {}).get("name")
+                name = get_in(variable, "valueFrom", "secretKeyRef", "name")
                 if name and name not in allowed:
                     yield f'{noun} {container["name"]} with envVar {variable["name"]} referencing secret.secretName="{name}" {why} secret'
             for source in container.get("envFrom") or ():
-                name = (source.get("secretRef") or {}).get("name")
+                name = get_in(source, "secretRef", "name")
                 if name and name not in allowed:
                     yield f'{noun} {container["name"]} with envFrom referencing secret.secretName="{name}" {why} secret'
     pulled = {one.get("name") for one in account.get("imagePullSecrets") or ()}

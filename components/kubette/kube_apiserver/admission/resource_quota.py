@@ -20,6 +20,7 @@ from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, Writer, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _IGNORED = frozenset({("", "events"), ("events.k8s.io", "events"), ("", "namespaces"), ("", "bindings")})
 # Kinds of which an update can take more.
@@ -97,7 +98,7 @@ class ResourceQuota(Plugin):
 
     async def _used(self, attrs: AdmissionAttributes, one: Object, kind: str, names: Iterable[str]) -> Amounts:
         """From the quota's status; of a quota that nobody has looked at yet, from what is there."""
-        known = amounts((one.get("status") or {}).get("used"))
+        known = amounts(get_in(one, "status", "used"))
         if all(name in known for name in names):
             return known
         found: Amounts = dict.fromkeys(names, quantity.zero())
@@ -209,7 +210,7 @@ def _growth(before: Amounts, after: Amounts) -> Amounts:
 
 
 def _hard(one: Object) -> Amounts:
-    return amounts((one.get("spec") or {}).get("hard"))
+    return amounts(get_in(one, "spec", "hard"))
 
 
 def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts) -> None:

@@ -6,6 +6,7 @@ from kubette.api import pod_resources
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 
 class RuntimeClass(OnPodCreate):
@@ -23,7 +24,7 @@ class RuntimeClass(OnPodCreate):
             found = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
             if found is None:
                 raise forbidden(attrs, f'pod rejected: RuntimeClass "{name}" not found')
-        overhead = ((found or {}).get("overhead") or {}).get("podFixed")
+        overhead = get_in(found or {}, "overhead", "podFixed")
         if overhead:
             if spec.get("overhead") and pod_resources.amounts(spec["overhead"]) != pod_resources.amounts(overhead):
                 raise forbidden(attrs, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")

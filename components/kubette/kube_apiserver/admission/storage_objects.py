@@ -6,6 +6,7 @@ from kubette.apimachinery import quantity
 from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 _FINALIZERS = {
@@ -56,7 +57,7 @@ class PersistentVolumeClaimResize(Plugin):
         assert old is not None
         if _size(attrs.object) <= _size(old):
             return
-        if (old.get("status") or {}).get("phase") != "Bound":
+        if get_in(old, "status", "phase") != "Bound":
             raise forbidden(attrs, "only bound persistent volume claims can be expanded")
         found = await self._lister.get("storage.k8s.io", "storageclasses", "", attrs.object["spec"].get("storageClassName") or "")
         if not (found or {}).get("allowVolumeExpansion"):
@@ -65,7 +66,7 @@ class PersistentVolumeClaimResize(Plugin):
 
 
 def _size(claim: dict[str, Any]) -> quantity.Quantity:
-    return quantity.parse(((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0))
+    return quantity.parse(get_in(claim["spec"], "resources", "requests", "storage", default=0))
 
 
 class StorageObjectInUseProtection(Plugin):

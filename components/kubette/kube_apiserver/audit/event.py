@@ -10,6 +10,7 @@ from kubette.apimachinery import protobuf, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.audit.policy import API_VERSION, Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
+from kubette.stdx.mappings import get_in
 
 USER_AGENT_MAX = 1024
 TRUNCATED = "...TRUNCATED"
@@ -168,7 +169,7 @@ def legacy_line(event: Mapping[str, Any]) -> bytes:
         ("as", impersonated.get("username", "") if impersonated else "<self>"),
         ("asgroups", _strings(as_groups) if as_groups else "<lookup>"),
         ("user-agent", event.get("userAgent", "")),
-        ("namespace", (event.get("objectRef") or {}).get("namespace") or "<none>"),
+        ("namespace", get_in(event, "objectRef", "namespace") or "<none>"),
         ("uri", event["requestURI"]),
         ("response", str(status["code"]) if status else "<deferred>"),
     )

@@ -13,6 +13,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Unauthorized, UserInfo
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 
 ISSUER = "kubernetes/serviceaccount"
 LAST_USED = "kubernetes.io/legacy-token-last-used"
@@ -46,7 +47,7 @@ class LegacyTokens:
         secret = await self._lister.get("", "secrets", namespace, secret_name)
         if secret is None or meta.is_being_deleted(secret):
             raise Unauthorized("Token has been invalidated")
-        if not hmac.compare_digest(base64.b64decode((secret.get("data") or {}).get("token") or ""), token.encode()):
+        if not hmac.compare_digest(base64.b64decode(get_in(secret, "data", "token") or ""), token.encode()):
             raise Unauthorized("Token does not match server's copy")
         account = await self._lister.get("", "serviceaccounts", namespace, name)
         if account is None or meta.is_being_deleted(account):

@@ -10,6 +10,7 @@ from kubette.api.pod_references import references
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import ALLOW, NO_OPINION, AuthzAttributes, Decision, UserInfo, Verdict
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 NODE_PREFIX = "system:node:"
 NODES_GROUP = "system:nodes"
@@ -50,7 +51,7 @@ class NodeAuthorizer:
         return ALLOW if any(rbac_rules.allows(rule, attrs) for rule in self._rules) else NO_OPINION
 
     async def _own_pods(self, node: str, namespace: str = "") -> list[dict[str, Any]]:
-        return [pod for pod in await self._lister.list("", "pods", namespace) if (pod.get("spec") or {}).get("nodeName") == node]
+        return [pod for pod in await self._lister.list("", "pods", namespace) if get_in(pod, "spec", "nodeName") == node]
 
     async def _referenced(self, attrs: AuthzAttributes, node: str) -> Decision:
         if attrs.resource == "persistentvolumeclaims" and attrs.subresource == "status":
@@ -68,7 +69,7 @@ class NodeAuthorizer:
         if attrs.verb != "get" or attrs.subresource:
             return _refused("can only get individual resources of this type")
         volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
-        claim = ((volume or {}).get("spec") or {}).get("claimRef") or {}
+        claim = get_in(volume or {}, "spec", "claimRef") or {}
         for pod in await self._own_pods(node, claim.get("namespace", "")) if claim else ():
             if ("persistentvolumeclaims", str(claim.get("name"))) in references(pod):
                 return ALLOW

@@ -12,14 +12,15 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, Credentials, Decision, Unauthorized, UserInfo, Verdict
 from kubette.kube_apiserver.auth.rbac import Rbac
+from kubette.stdx.mappings import get_in
 
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]
 
 
 async def token_review(obj: Object, authenticate: Authenticate, api_audiences: Sequence[str]) -> Object:
     """`authenticate(credentials, audiences)` answers the user and those of the audiences that the token is for."""
-    token = (obj.get("spec") or {}).get("token") or ""
-    audiences = (obj.get("spec") or {}).get("audiences") or []
+    token = get_in(obj, "spec", "token") or ""
+    audiences = get_in(obj, "spec", "audiences") or []
     if not token:
         raise status.bad_request("token is required for TokenReview in authentication")
     try:
@@ -150,7 +151,7 @@ async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: 
 
 async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Rbac | None) -> Object:
     """What `kubectl auth can-i --list` shows: the rules that RBAC gives the asker in a namespace."""
-    namespace = (obj.get("spec") or {}).get("namespace") or ""
+    namespace = get_in(obj, "spec", "namespace") or ""
     if not namespace:
         raise status.bad_request("no namespace on request")
     rules: list[Rule] = await rbac.rules_of(user, namespace) if rbac is not None else []

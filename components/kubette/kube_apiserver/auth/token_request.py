@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, status, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.service_account_tokens import MAX_EXPIRATION_S, MIN_EXPIRATION_S, TokenIssuer
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 _DEFAULT_EXPIRATION_S = 3600
 _BOUND = {"Pod": ("pod", "pods"), "Secret": ("secret", "secrets"), "Node": ("node", "nodes")}
@@ -13,7 +14,7 @@ _BOUND = {"Pod": ("pod", "pods"), "Secret": ("secret", "secrets"), "Node": ("nod
 
 def validate(obj: Object, name: str) -> None:
     """Raises Invalid in upstream's words."""
-    seconds = (obj.get("spec") or {}).get("expirationSeconds", _DEFAULT_EXPIRATION_S)
+    seconds = get_in(obj, "spec", "expirationSeconds", default=_DEFAULT_EXPIRATION_S)
     errors = []
     if seconds < MIN_EXPIRATION_S:
         errors.append(field_errors.invalid("spec.expirationSeconds", seconds, "may not specify a duration less than 10 minutes"))

@@ -5,6 +5,8 @@ from typing import Any
 
 import orjson
 
+from kubette.stdx.mappings import get_in
+
 Node = dict[str, Any]
 
 EMBEDDED = "x-kubernetes-embedded-resource"
@@ -23,7 +25,7 @@ NO_PATH = "<nil>"  # how Go prints the path of the whole object
 
 def of_version(version: Node) -> Node | None:
     """The schema of an entry of `spec.versions`."""
-    schema: Node | None = (version.get("schema") or {}).get("openAPIV3Schema")
+    schema: Node | None = get_in(version, "schema", "openAPIV3Schema")
     return schema
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 
 class Unresolved(Exception):
@@ -41,7 +42,7 @@ def ready_addresses(slices: list[Object], name_of_port: str) -> list[Address]:
         for port in one.get("ports") or ()
         if (port.get("name") or "") == name_of_port and port.get("port")
         for endpoint in one.get("endpoints") or ()
-        if (endpoint.get("conditions") or {}).get("ready") is not False
+        if get_in(endpoint, "conditions", "ready") is not False
     ]
 
 

@@ -8,6 +8,7 @@ from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.flow_control.gate import Gate
+from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
 GROUP = "flowcontrol.apiserver.k8s.io"
@@ -42,7 +43,7 @@ async def reconcile(core: Core, gate: Gate | None) -> None:
     names = set(map(meta.name, levels))
     for schema in schemas:
         wanted = defaults.dangling(schema, core.now(), is_found=schema["spec"]["priorityLevelConfiguration"]["name"] in names)
-        conditions = (schema.get("status") or {}).get("conditions") or []
+        conditions = get_in(schema, "status", "conditions") or []
         if not any(each.get("message") == wanted["message"] for each in conditions):
             others = [each for each in conditions if each.get("type") != wanted["type"]]
             try:

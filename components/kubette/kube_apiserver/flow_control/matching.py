@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
+from kubette.stdx.mappings import get_in
 
 
 def precedence(schema: Object) -> tuple[int, str]:
@@ -22,7 +23,7 @@ def covers(rule: Object, asked: AuthzAttributes) -> bool:
 
 
 def flow(schema: Object, asked: AuthzAttributes) -> str:
-    method = (schema["spec"].get("distinguisherMethod") or {}).get("type")
+    method = get_in(schema["spec"], "distinguisherMethod", "type")
     return f"{schema['metadata']['name']}/{asked.user.name if method == 'ByUser' else asked.namespace if method == 'ByNamespace' else ''}"
 
 

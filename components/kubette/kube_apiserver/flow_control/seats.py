@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 BEGUN_A_TURN_ALONE = 4
 BEGUN_A_TURN_SHARED = 2
@@ -85,7 +86,7 @@ class Seats:
             level.lendable = round(level.nominal * terms.get("lendablePercent", 0) / 100)
             borrowing = terms.get("borrowingLimitPercent")
             level.seats_max = math.inf if borrowing is None else level.nominal + round(level.nominal * borrowing / 100)
-            level.queuing = (terms.get("limitResponse") or {}).get("queuing")
+            level.queuing = get_in(terms, "limitResponse", "queuing")
 
     def maybe_take(self, level: Level) -> bool:
         """A seat at once, unless others wait for one."""

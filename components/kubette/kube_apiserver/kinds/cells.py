@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 from kubette.apimachinery import selectors, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 class Column(NamedTuple):
@@ -33,11 +34,11 @@ def columns(*names: str) -> tuple[Column, ...]:
 
 
 def name(obj: Object) -> str:
-    return str((obj.get("metadata") or {}).get("name") or "")
+    return str(get_in(obj, "metadata", "name") or "")
 
 
 def age(obj: Object, now: float) -> str:
-    return timestamps.age((obj.get("metadata") or {}).get("creationTimestamp"), now)
+    return timestamps.age(get_in(obj, "metadata", "creationTimestamp"), now)
 
 
 def since(timestamp: str | None, now: float) -> str:
@@ -59,7 +60,7 @@ def labels(found: Mapping[str, str] | None) -> str:
 
 def containers(template: Mapping[str, Any]) -> list[str]:
     """The two cells Containers and Images of a pod template."""
-    found = (template.get("spec") or {}).get("containers") or []
+    found = get_in(template, "spec", "containers") or []
     return [",".join(str(one.get(field) or "") for one in found) for field in ("name", "image")]
 
 
@@ -81,7 +82,7 @@ _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 
 def load_balancer(obj: Object) -> str:
     """Addresses of `status.loadBalancer`."""
-    ingress = (status(obj).get("loadBalancer") or {}).get("ingress") or []
+    ingress = get_in(status(obj), "loadBalancer", "ingress") or []
     return ",".join(sorted({str(one.get("ip") or one.get("hostname")) for one in ingress if one.get("ip") or one.get("hostname")}))
 
 
@@ -95,12 +96,12 @@ def access_modes(found: list[str] | None) -> str:
 
 
 def storage_class_name(obj: Object) -> str:
-    annotations = (obj.get("metadata") or {}).get("annotations") or {}
+    annotations = get_in(obj, "metadata", "annotations") or {}
     return str(annotations.get(_CLASS_ANNOTATION) or spec(obj).get("storageClassName") or "")
 
 
 def volume_phase(obj: Object) -> str:
-    return "Terminating" if (obj.get("metadata") or {}).get("deletionTimestamp") else str(status(obj).get("phase") or "")
+    return "Terminating" if get_in(obj, "metadata", "deletionTimestamp") else str(status(obj).get("phase") or "")
 
 
 def template(obj: Object) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column
 from kubette.kube_apiserver.kinds.shared import gated_fields, wording
+from kubette.stdx.mappings import get_in
 
 NameCheck = Callable[[str], list[str]]
 
@@ -196,7 +197,7 @@ class Strategy:
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         """One value for each of `printer_columns`."""
-        return [meta.name(obj), (obj.get("metadata") or {}).get("creationTimestamp")]
+        return [meta.name(obj), get_in(obj, "metadata", "creationTimestamp")]
 
     def row(self, obj: Object, now: float) -> Object:
         """One row without its object, which the caller adds in the form the client asked for."""

@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.request_info import is_true
+from kubette.stdx.mappings import get_in
 
 KUBELET_PORT = 10250
 
@@ -33,7 +34,7 @@ def is_proxyable(address: str) -> bool:
 
 def node_address(node: Object, preferred: Sequence[str]) -> str:
     """The first address of the preferred types. Raises an ApiError when there is none."""
-    addresses = (node.get("status") or {}).get("addresses") or []
+    addresses = get_in(node, "status", "addresses") or []
     for kind in preferred:
         for one in addresses:
             if one.get("type") == kind and one.get("address"):
@@ -42,8 +43,8 @@ def node_address(node: Object, preferred: Sequence[str]) -> str:
 
 
 def kubelet_port(node: Object) -> int:
-    endpoints = (node.get("status") or {}).get("daemonEndpoints") or {}
-    return int((endpoints.get("kubeletEndpoint") or {}).get("Port") or KUBELET_PORT)
+    endpoints = get_in(node, "status", "daemonEndpoints") or {}
+    return int(get_in(endpoints, "kubeletEndpoint", "Port") or KUBELET_PORT)
 
 
 def container_of(pod: Object, name: str) -> str:
@@ -66,7 +67,7 @@ def container_of(pod: Object, name: str) -> str:
 
 def node_name(pod: Object) -> str:
     """Raises BadRequest for a pod that is nowhere."""
-    name = (pod.get("spec") or {}).get("nodeName")
+    name = get_in(pod, "spec", "nodeName")
     if not name:
         raise status.bad_request(f"pod {meta.name(pod)} does not have a host assigned")
     return str(name)

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, delete, options, render, write
+from kubette.stdx.mappings import get_in
 
 DISRUPTED_PODS_MAX = 2000  # upstream's MaxDisruptedPodSize
 
@@ -63,12 +64,12 @@ async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOpti
 
 def can_ignore_budget(pod: Object) -> bool:
     """Pods that are finished, not started or being deleted disrupt nothing."""
-    return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed", "Pending") or meta.is_being_deleted(pod)
+    return get_in(pod, "status", "phase") in ("Succeeded", "Failed", "Pending") or meta.is_being_deleted(pod)
 
 
 async def _budgets_of(call: Call, pod: Object) -> list[Object]:
     found = await call.core.lister.list("policy", "poddisruptionbudgets", meta.namespace(pod))
-    return [one for one in found if selectors.from_label_selector((one.get("spec") or {}).get("selector")).matches(meta.labels(pod))]
+    return [one for one in found if selectors.from_label_selector(get_in(one, "spec", "selector")).matches(meta.labels(pod))]
 
 
 def is_ready(pod: Object) -> bool:
@@ -89,7 +90,7 @@ async def _spend(call: Call, budget: Object, pod: Object, dry_run: bool) -> None
         desired = current.get("desiredHealthy", 0)
         if not is_ready(pod):
             # An unhealthy pod protects nothing: it may go when the policy says so, or while the budget is met without it.
-            policy = (pdb.get("spec") or {}).get("unhealthyPodEvictionPolicy", "IfHealthyBudget")
+            policy = get_in(pdb, "spec", "unhealthyPodEvictionPolicy", default="IfHealthyBudget")
             if policy == "AlwaysAllow" or (healthy >= desired and desired > 0):
                 return pdb
         if current.get("observedGeneration", 0) < meta.generation(pdb):

@@ -8,6 +8,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, update, write
+from kubette.stdx.mappings import get_in
 
 
 async def replace(call: Call) -> Answer:
@@ -20,7 +21,7 @@ async def replace(call: Call) -> Answer:
         write.check_update(call, said, old)
         said = await write.admit_body(call, Operation.update, said, old, opts.dry_run)
         new = copy(old)
-        finalizers = (said.get("spec") or {}).get("finalizers")
+        finalizers = get_in(said, "spec", "finalizers")
         if finalizers:
             new.setdefault("spec", {})["finalizers"] = finalizers
         else:

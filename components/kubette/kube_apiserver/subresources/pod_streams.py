@@ -11,6 +11,7 @@ from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websoc
 from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.verbs import write
+from kubette.stdx.mappings import get_in
 
 Streamed = Answer | web.StreamResponse
 
@@ -129,7 +130,7 @@ async def proxy_pod(call: Call) -> Streamed:
     store = call.resource.store
     assert store is not None
     pod = (await store.get(call.info.namespace, name)).object()
-    address = (pod.get("status") or {}).get("podIP")
+    address = get_in(pod, "status", "podIP")
     if not address:
         raise status.bad_request("address not allowed")
     if not port:
@@ -145,7 +146,7 @@ async def proxy_service(call: Call) -> Streamed:
     store = call.resource.store
     assert store is not None
     service = (await store.get(call.info.namespace, name)).object()
-    ports = (service.get("spec") or {}).get("ports") or []
+    ports = get_in(service, "spec", "ports") or []
     chosen = (
         next((one for one in ports if wanted in (one.get("name"), str(one.get("port")))), None) if wanted else (ports[0] if len(ports) == 1 else None)
     )
@@ -156,7 +157,7 @@ async def proxy_service(call: Call) -> Streamed:
         if meta.labels(one).get("kubernetes.io/service-name") != name:
             continue
         number = next((p.get("port") for p in one.get("ports") or [] if (p.get("name") or "") == (chosen.get("name") or "")), None)
-        ready = [e for e in one.get("endpoints") or [] if (e.get("conditions") or {}).get("ready", True)]
+        ready = [e for e in one.get("endpoints") or [] if get_in(e, "conditions", "ready", default=True)]
         if number and ready:
             endpoint = call.core.rng.choice(ready)
             return await _forward(call, Location(scheme, endpoint["addresses"][0], int(number), _target(call)), kubelet=False)

@@ -14,6 +14,7 @@ from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomSt
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, patch, persist, render, write
+from kubette.stdx.mappings import get_in
 
 API_VERSION = "autoscaling/v1"
 _UNSET = -(2**31)  # in a Scale that is patched, where zero and absence look alike
@@ -35,7 +36,7 @@ def _at(obj: Object, path: str, wanted: type) -> Any:
 def _selector(call: Call, obj: Object) -> str:
     if call.resource.kind.is_custom:
         return _at(obj, _paths(call).selector, str) or ""
-    selector = (obj.get("spec") or {}).get("selector")
+    selector = get_in(obj, "spec", "selector")
     if isinstance(selector, dict) and obj.get("kind") == "ReplicationController":
         return ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
     return str(selectors.from_label_selector(selector)) if selector is not None else ""
@@ -109,7 +110,7 @@ async def _write(call: Call, make: Callable[[Object], Object], opts: options.Wri
         if uid and uid != meta.uid(old):
             raise write.precondition_failed(call, meta.name(old), "UID", uid, meta.uid(old))
         wanted = await write.admit_body(call, Operation.update, wanted, scale_of(call, old), opts.dry_run)
-        replicas = (wanted.get("spec") or {}).get("replicas") or 0
+        replicas = get_in(wanted, "spec", "replicas") or 0
         if replicas == _UNSET and _lacks_replicas(call, old):
             raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
         if replicas < 0 and not call.resource.kind.is_custom:

@@ -5,6 +5,7 @@ from typing import Any
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 DISALLOWED = "disallowed by cluster policy"
 _SPEC_PATHS = {
@@ -27,7 +28,7 @@ def privileged_errors(obj: Object) -> list[FieldError]:
     errors = []
     for field in ("initContainers", "containers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(field) or []):
-            if (container.get("securityContext") or {}).get("privileged"):
+            if get_in(container, "securityContext", "privileged"):
                 where = f"{'.'.join(path)}.{field}[{index}].securityContext.privileged"
                 errors.append(field_errors.forbidden(where, DISALLOWED))
     return errors

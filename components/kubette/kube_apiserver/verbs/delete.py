@@ -18,6 +18,7 @@ from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
+from kubette.stdx.mappings import get_in
 
 POLICIES = ("Foreground", "Background", "Orphan")
 ERASE = "unsafe-delete-ignore-read-errors"  # the verb that it takes, beside delete
@@ -202,7 +203,7 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
     finalizers = planned_finalizers(call, old, opts)
     grace = graceful_period(call, old, opts)
     is_namespace = (call.resource.stored.group, call.resource.stored.kind) == ("", "Namespace")
-    kept_by_spec = is_namespace and bool((old.get("spec") or {}).get("finalizers"))
+    kept_by_spec = is_namespace and bool(get_in(old, "spec", "finalizers"))
     if grace == 0 and not finalizers and not kept_by_spec:
         return Remove(old)
     if finalizers:
@@ -237,7 +238,7 @@ def graceful_period(call: Call, old: Object, opts: DeleteOptions) -> int:
     grace = opts.grace_s if opts.grace_s is not None else int(spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_S))
     if grace < 0:
         grace = 1
-    if not spec.get("nodeName") or (old.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
+    if not spec.get("nodeName") or get_in(old, "status", "phase") in ("Failed", "Succeeded"):
         return 0
     if meta.is_being_deleted(old):
         return min(grace, int(current or 0))

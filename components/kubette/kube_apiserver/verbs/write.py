@@ -18,6 +18,7 @@ from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import admitted_request, allocating, cluster_policy, other_versions, verbatim
 from kubette.kube_apiserver.verbs.options import WriteOptions
+from kubette.stdx.mappings import get_in
 
 T = TypeVar("T")
 
@@ -283,5 +284,5 @@ def is_finished(call: Call, obj: Object, old: Object) -> bool:
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):
         return False
     if call.resource.stored.kind == "Namespace" and not call.resource.stored.group:
-        return not (obj.get("spec") or {}).get("finalizers")
+        return not get_in(obj, "spec", "finalizers")
     return bool(meta.finalizers(old)) and not old["metadata"].get("deletionGracePeriodSeconds")

@@ -6,6 +6,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client.controller import DONE, Result
 from kubette.client.resources import Resource
 from kubette.kube_controller_manager.context import Context
+from kubette.stdx.mappings import get_in
 
 _POLICIES = Resource("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy", namespaced=False)
 _NAME = "validatingadmissionpolicy-status"
@@ -24,7 +25,7 @@ class PolicyStatusController:
 
     async def reconcile(self, name: str) -> Result:
         policy = self._policies.get(name)
-        if policy is None or (policy.get("status") or {}).get("observedGeneration", 0) >= meta.generation(policy):
+        if policy is None or get_in(policy, "status", "observedGeneration", default=0) >= meta.generation(policy):
             return DONE
         warnings = await self._warnings(policy["spec"])
         found = {"observedGeneration": meta.generation(policy), "typeChecking": {"expressionWarnings": warnings} if warnings else {}}

@@ -8,6 +8,7 @@ from kubette.api.cel.admission import Compiler
 from kubette.api.cel.types import Type
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 def named_resources(spec: Object) -> list[GroupVersionResource]:
@@ -19,7 +20,7 @@ def named_resources(spec: Object) -> list[GroupVersionResource]:
 
 def type_in(document: Object, kind: GroupVersionKind) -> Type | None:
     """From the OpenAPI v3 document of its group and version."""
-    definitions = (document.get("components") or {}).get("schemas") or {}
+    definitions = get_in(document, "components", "schemas") or {}
     for schema in definitions.values():
         if kind._asdict() in schema.get("x-kubernetes-group-version-kind", ()):
             return schemas.type_of(_without_references(schema, definitions, ()), f"{kind.kind}0", is_resource=True)

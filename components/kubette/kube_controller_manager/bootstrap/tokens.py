@@ -12,6 +12,7 @@ import orjson
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 SECRET_TYPE = "bootstrap.kubernetes.io/token"
 NAMESPACE = "kube-system"
@@ -22,7 +23,7 @@ _SECRET = re.compile(r"[a-z0-9]{16}")
 
 
 def field(secret: Object, name: str) -> str:
-    value = (secret.get("data") or {}).get(name)
+    value = get_in(secret, "data", name)
     return base64.b64decode(value).decode(errors="replace") if value else ""
 
 

@@ -9,6 +9,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.certificates import requests
 from kubette.kube_controller_manager.context import Context
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -66,7 +67,7 @@ class CSRApprover:
         if spec.get("extra"):
             review["extra"] = spec["extra"]
         answer = await self._client.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": review})
-        return bool((answer.get("status") or {}).get("allowed"))
+        return bool(get_in(answer, "status", "allowed"))
 
     async def _approve(self, csr: Object, message: str) -> None:
         changed = requests.with_condition(csr, "Approved", "AutoApproved", message, timestamps.format_time(self._clock.wall()))

@@ -11,6 +11,7 @@ from typing import Any
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects
+from kubette.stdx.mappings import get_in
 
 KUBE_APISERVER_CLIENT = "kubernetes.io/kube-apiserver-client"
 KUBE_APISERVER_CLIENT_KUBELET = "kubernetes.io/kube-apiserver-client-kubelet"
@@ -54,7 +55,7 @@ def is_decided(csr: Object) -> bool:
 
 
 def waits_for_signature(csr: Object) -> bool:
-    signed = (csr.get("status") or {}).get("certificate")
+    signed = get_in(csr, "status", "certificate")
     return has_condition(csr, "Approved") and not has_condition(csr, "Denied") and not has_condition(csr, "Failed") and not signed
 
 

@@ -5,13 +5,14 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.kube_controller_manager.context import Context
+from kubette.stdx.mappings import get_in
 
 
 def aggregate(role: Object, all_roles: list[Object]) -> list[Object]:
     """Pure: the rules of every role that one of its selectors matches, each once, by the roles' names."""
     rules: list[Object] = []
     ordered = sorted(all_roles, key=meta.name)
-    for selector in (role.get("aggregationRule") or {}).get("clusterRoleSelectors") or []:
+    for selector in get_in(role, "aggregationRule", "clusterRoleSelectors") or []:
         matching = selectors.from_label_selector(selector)
         for other in ordered:
             if meta.name(other) == meta.name(role) or not matching.matches(meta.labels(other)):

@@ -4,6 +4,7 @@ from kubette.apimachinery import meta, selectors
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 _NODE = "node.kubernetes.io/"
@@ -54,7 +55,7 @@ def fits_affinity(template_spec: Object, node: Object) -> bool:
     labels = meta.labels(node)
     if any(labels.get(k) != v for k, v in (template_spec.get("nodeSelector") or {}).items()):
         return False
-    affinity = (template_spec.get("affinity") or {}).get("nodeAffinity") or {}
+    affinity = get_in(template_spec, "affinity", "nodeAffinity") or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     return required is None or any(_matches_term(t, node) for t in required.get("nodeSelectorTerms") or [])
 
@@ -75,7 +76,7 @@ def node_of(pod: Object) -> str:
     """Where a daemon pod is, or will be: it is bound by the scheduler, but made for one node."""
     if spec(pod).get("nodeName"):
         return str(spec(pod)["nodeName"])
-    affinity = ((spec(pod).get("affinity") or {}).get("nodeAffinity") or {}).get("requiredDuringSchedulingIgnoredDuringExecution") or {}
+    affinity = get_in(spec(pod), "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution") or {}
     for term in affinity.get("nodeSelectorTerms") or []:
         for one in term.get("matchFields") or []:
             if one.get("key") == "metadata.name" and one.get("operator") == "In" and len(one.get("values") or []) == 1:

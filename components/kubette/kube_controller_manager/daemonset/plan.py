@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.daemonset.nodes import is_updated, node_of, should_run
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 BURST_REPLICAS = 250
 
@@ -99,13 +100,13 @@ def _beyond_surge(daemon_set: Object, running: Sequence[Object], revision_hash: 
 
 
 def _is_rolling(daemon_set: Object) -> bool:
-    return bool((spec(daemon_set).get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
+    return bool(get_in(spec(daemon_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate")
 
 
 def _rolling(daemon_set: Object) -> Object:
     if not _is_rolling(daemon_set):
         return {}
-    return (spec(daemon_set).get("updateStrategy") or {}).get("rollingUpdate") or {}
+    return get_in(spec(daemon_set), "updateStrategy", "rollingUpdate") or {}
 
 
 def _scaled(value: int | str, total: int) -> int:

@@ -9,6 +9,7 @@ from kubette.client.store import by_controller_uid, by_namespace
 from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets, rollback
+from kubette.stdx.mappings import get_in
 
 PODS_BY_OWNER = "controller-uid"
 NAMESPACE = "namespace"
@@ -52,7 +53,7 @@ class DeploymentController:
         if owner is None or owner.get("kind") != "Deployment":
             return
         deployment = self._deployments.get(f"{meta.namespace(pod)}/{owner['name']}")
-        if deployment is not None and (objects.spec(deployment).get("strategy") or {}).get("type") == "Recreate":
+        if deployment is not None and get_in(objects.spec(deployment), "strategy", "type") == "Recreate":
             self._controller.enqueue(deployment)
 
     async def reconcile(self, key: str) -> Result:

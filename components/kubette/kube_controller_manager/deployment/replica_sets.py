@@ -8,6 +8,7 @@ from kubette.apimachinery import meta, names
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 REVISION = "deployment.kubernetes.io/revision"
 REVISION_HISTORY = "deployment.kubernetes.io/revision-history"
@@ -63,7 +64,7 @@ def max_surge(deployment: Object) -> int:
 
 def max_unavailable(deployment: Object) -> int:
     """At most all of them."""
-    if (spec(deployment).get("strategy") or {}).get("type") == "Recreate" or replicas(deployment) == 0:
+    if get_in(spec(deployment), "strategy", "type") == "Recreate" or replicas(deployment) == 0:
         return 0
     return min(resolve_fenceposts(deployment)[1], replicas(deployment))
 

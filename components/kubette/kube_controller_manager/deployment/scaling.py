@@ -19,12 +19,13 @@ from kubette.kube_controller_manager.deployment.replica_sets import (
     total_replicas,
 )
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 Sizes = dict[str, int]
 
 
 def is_rolling(deployment: Object) -> bool:
-    return bool((spec(deployment).get("strategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
+    return bool(get_in(spec(deployment), "strategy", "type", default="RollingUpdate") == "RollingUpdate")
 
 
 def new_replicas(deployment: Object, all_sets: Sequence[Object], current: int) -> int:

@@ -13,6 +13,7 @@ from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpointslice import topology
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 MANAGER = "endpointslice-controller.k8s.io"
 
@@ -79,7 +80,7 @@ def labels(service: Object) -> dict[str, str]:
 
 def _identity(one: Object) -> tuple[str, str]:
     """What makes it the same endpoint: the pod, and its address."""
-    return (one.get("targetRef") or {}).get("uid", ""), ",".join(one["addresses"])
+    return get_in(one, "targetRef", "uid", default=""), ",".join(one["addresses"])
 
 
 def _same(one: Object, other: Object) -> bool:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import status
+from kubette.stdx.mappings import get_in
 
 ZONE = "topology.kubernetes.io/zone"
 OVERLOAD = 0.2  # An endpoint may get this much more traffic than its fair share.
@@ -34,7 +35,7 @@ def cpu_shares(nodes: Iterable[Object]) -> dict[str, float]:
         labels = meta.labels(node)
         if any(role in labels for role in _CONTROL_PLANE) or not meta.is_condition_true(node, "Ready"):
             continue
-        cpu = quantity.parse((status(node).get("allocatable") or {}).get("cpu", "0")).milli_value
+        cpu = quantity.parse(get_in(status(node), "allocatable", "cpu", default="0")).milli_value
         if not labels.get(ZONE) or cpu == 0:
             return {}
         by_zone[labels[ZONE]] += cpu

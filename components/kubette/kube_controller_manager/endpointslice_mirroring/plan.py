@@ -9,6 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpoints.plan import LEADER
 from kubette.kube_controller_manager.service_pods import TRIGGER_TIME
+from kubette.stdx.mappings import get_in
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
 SKIP = "endpointslice.kubernetes.io/skip-mirror"
@@ -33,7 +34,7 @@ class _Group:
 
 def is_mirrored(endpoints: Object, service: Object | None) -> bool:
     """Those of a service with a selector have slices of their own; locks of old, and what says so itself, are nobody's endpoints."""
-    if service is None or (service.get("spec") or {}).get("selector"):
+    if service is None or get_in(service, "spec", "selector"):
         return False
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)
 

@@ -10,6 +10,7 @@ from kubette.client.rest import FAILURES, Client
 from kubette.component_base.flags import parse_duration
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Value
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 _RESOURCES = "metrics.k8s.io"
 _CUSTOM = "custom.metrics.k8s.io"
@@ -86,4 +87,4 @@ def _seconds(window: Any) -> float:
 
 def ready_count(pods: Sequence[Object]) -> int:
     """Pure: what a metric of the whole is shared by."""
-    return sum((pod.get("status") or {}).get("phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod)) for pod in pods)
+    return sum(get_in(pod, "status", "phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod)) for pod in pods)

@@ -12,6 +12,7 @@ from kubette.api import pod_resources
 from kubette.apimachinery import meta, quantity, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 NO_PODS = "no pods returned by selector while calculating replica count"
 
@@ -41,7 +42,7 @@ def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
     rules = hpa_spec.get("behavior") or {}
 
     def of(direction: str) -> float:
-        given = (rules.get(direction) or {}).get("tolerance")
+        given = get_in(rules, direction, "tolerance")
         return default if given is None else quantity.parse(given).nanos / 10**9
 
     return Tolerance(down=of("scaleDown"), up=of("scaleUp"))
@@ -113,7 +114,7 @@ def requests_of(pods: Iterable[Object], resource: str, container: str = "") -> d
 
 
 def _request(pod: Object, resource: str, container: str) -> int:
-    if not container and (spec(pod).get("resources") or {}).get("requests"):
+    if not container and get_in(spec(pod), "resources", "requests"):
         whole = pod_resources.total(spec(pod), "requests").get(resource)
         if whole is None:
             raise NoMetrics(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
@@ -124,7 +125,7 @@ def _request(pod: Object, resource: str, container: str) -> int:
         raise NoMetrics(f"container {container} not found in Pod {meta.name(pod)}")
     total = 0
     for one in counted:
-        amount = ((one.get("resources") or {}).get("requests") or {}).get(resource)
+        amount = get_in(one, "resources", "requests", resource)
         if amount is None:
             raise NoMetrics(f"missing request for {resource} in container {one['name']} of Pod {meta.name(pod)}")
         total += quantity.parse(amount).milli_value

@@ -7,6 +7,7 @@ from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import status
+from kubette.stdx.mappings import get_in
 
 BASE_S = 10.0
 CAP_S = 600.0
@@ -47,7 +48,7 @@ def finished_at(pod: Object) -> float:
     """Return when the last container ended, or else the best guess that the pod allows."""
     ends = []
     for container in [*(status(pod).get("containerStatuses") or ()), *pods.sidecar_statuses(pod)]:
-        terminated = (container.get("state") or {}).get("terminated") or {}
+        terminated = get_in(container, "state", "terminated") or {}
         ends.append(terminated.get("finishedAt"))
     if ends and all(ends):
         return max(timestamps.parse_time(str(end)) for end in ends)

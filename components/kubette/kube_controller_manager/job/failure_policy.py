@@ -3,6 +3,7 @@
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 FAIL_JOB = "FailJob"
 IGNORE = "Ignore"
@@ -14,7 +15,7 @@ def _matches_exit_code(rule: Object, pod: Object) -> tuple[str, int] | None:
     """(container, exit code) of a terminated container that the rule names."""
     for field in ("containerStatuses", "initContainerStatuses"):
         for container in status(pod).get(field) or ():
-            terminated = (container.get("state") or {}).get("terminated")
+            terminated = get_in(container, "state", "terminated")
             if not terminated or int(terminated.get("exitCode") or 0) == 0:
                 continue
             if rule.get("containerName") and rule["containerName"] != container["name"]:
@@ -31,7 +32,7 @@ def _matches_condition(pattern: Object, pod: Object) -> bool:
 
 
 def _first_match(job: Object, pod: Object) -> tuple[int, Object] | None:
-    for index, rule in enumerate((spec(job).get("podFailurePolicy") or {}).get("rules") or []):
+    for index, rule in enumerate(get_in(spec(job), "podFailurePolicy", "rules") or []):
         if "onExitCodes" in rule and _matches_exit_code(rule["onExitCodes"], pod):
             return index, rule
         if any(_matches_condition(p, pod) for p in rule.get("onPodConditions") or []):

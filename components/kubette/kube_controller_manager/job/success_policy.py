@@ -3,12 +3,13 @@
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.job import indexes
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 
 def met(job: Object, succeeded: set[int]) -> str:
     """Upstream's text for the first rule that is met, else empty."""
     completions = int(spec(job).get("completions") or 0)
-    for number, rule in enumerate((spec(job).get("successPolicy") or {}).get("rules") or []):
+    for number, rule in enumerate(get_in(spec(job), "successPolicy", "rules") or []):
         wanted = rule.get("succeededCount")
         if rule.get("succeededIndexes"):
             named = indexes.parse(rule["succeededIndexes"], completions)

@@ -12,6 +12,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes, per_index
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 UNCOUNTED_MAX = 500  # It keeps the status small.
@@ -64,7 +65,7 @@ def has_valid_index(job: Object, pod: Object) -> bool:
 
 
 def _noted(job: Object, outcome: str) -> list[str]:
-    return list((status(job).get("uncountedTerminatedPods") or {}).get(outcome) or [])
+    return list(get_in(status(job), "uncountedTerminatedPods", outcome) or [])
 
 
 def _counts_as_failure(job: Object, pod: Object) -> bool:

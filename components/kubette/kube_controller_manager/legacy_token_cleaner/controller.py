@@ -10,6 +10,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.legacy_token_cleaner import plan
 from kubette.stdx import cluster_time
+from kubette.stdx.mappings import get_in
 
 TRACKING = "kube-apiserver-legacy-service-account-token-tracking"
 
@@ -37,7 +38,7 @@ class LegacyTokenCleaner:
     async def _clean(self) -> None:
         now = self._clock.wall()
         tracking = await self._client.get(resources.CONFIGMAPS, "kube-system", TRACKING)
-        since = plan.time_of((tracking.get("data") or {}).get("since", ""))
+        since = plan.time_of(get_in(tracking, "data", "since", default=""))
         # On its first day a use may have gone unnoticed.
         if since is None or now < since + plan.DAY_S + self._period_s:
             return

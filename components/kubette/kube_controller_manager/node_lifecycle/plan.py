@@ -7,6 +7,7 @@ from enum import StrEnum
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 PREFIX = "node.kubernetes.io/"
 NOT_READY = PREFIX + "not-ready"
@@ -46,7 +47,7 @@ def observe(health: Health | None, node: Object, lease: Object | None, now: floa
     """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
-    renewed = str(((lease or {}).get("spec") or {}).get("renewTime") or "")
+    renewed = str(get_in(lease or {}, "spec", "renewTime") or "")
     if health is None:
         # A node that never posted anything has its grace from its creation, one we do not know yet from now.
         created = meta.creation_timestamp(node)
@@ -62,7 +63,7 @@ def observe(health: Health | None, node: Object, lease: Object | None, now: floa
 def silent_conditions(node: Object, wall: float) -> list[Object]:
     """The conditions of a node that went silent: Unknown, all that the kubelet would have to say."""
     stamp = timestamps.format_time(wall)
-    found = {c["type"]: c for c in (node.get("status") or {}).get("conditions") or []}
+    found = {c["type"]: c for c in get_in(node, "status", "conditions") or []}
     for kind in _MONITORED:
         if kind not in found:
             found[kind] = {
@@ -101,7 +102,7 @@ def no_schedule_keys(node: Object) -> list[str]:
     """The NoSchedule taints the node should have of us."""
     keys = [
         CONDITION_TAINTS[c["type"], c["status"]]
-        for c in (node.get("status") or {}).get("conditions") or []
+        for c in get_in(node, "status", "conditions") or []
         if (c["type"], c.get("status")) in CONDITION_TAINTS
     ]
     if spec(node).get("unschedulable"):

@@ -13,6 +13,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes import plan, recycler
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -107,7 +108,7 @@ class PersistentVolumeBinder:
 
     async def _bind(self, claim: Object, volume: Object) -> None:
         """In the order that survives a crash between any two writes: the volume first, which then waits for its claim."""
-        if (volume["spec"].get("claimRef") or {}).get("uid") != meta.uid(claim):
+        if get_in(volume["spec"], "claimRef", "uid") != meta.uid(claim):
             volume = await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
         await self._set_volume_phase(volume, "Bound")
         wanted = plan.claim_bound_to(claim, volume)

@@ -9,6 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import EQUALS, Requirement, Selector
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx.mappings import get_in
 
 BURST_REPLICAS = 500  # creations or deletions in one go
 
@@ -39,7 +40,7 @@ def plan_replicas(rs: Object, active: Sequence[Object], related: Sequence[Object
 
 def new_status(rs: Object, active: Sequence[Object], failure: tuple[str, str] | None, now: float, terminating: int | None = None) -> Object:
     """`failure` is (reason, message) of an attempt to create or delete that failed just now; `terminating` how many pods are on their way out."""
-    template_labels = ((spec(rs).get("template") or {}).get("metadata") or {}).get("labels") or {}
+    template_labels = get_in(spec(rs), "template", "metadata", "labels") or {}
     template = Selector(tuple(Requirement(k, EQUALS, (v,)) for k, v in template_labels.items()))
     min_ready_s = int(spec(rs).get("minReadySeconds") or 0)
     found: Object = {

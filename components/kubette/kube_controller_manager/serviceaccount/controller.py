@@ -6,12 +6,13 @@ from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager.context import Context
+from kubette.stdx.mappings import get_in
 
 NAME = "default"
 
 
 def needs_account(namespace: Object | None) -> bool:
-    return namespace is not None and (namespace.get("status") or {}).get("phase") != "Terminating" and not meta.is_being_deleted(namespace)
+    return namespace is not None and get_in(namespace, "status", "phase") != "Terminating" and not meta.is_being_deleted(namespace)
 
 
 class ServiceAccountController:

@@ -7,6 +7,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec
 from kubette.kube_controller_manager.statefulset import pods_of
+from kubette.stdx.mappings import get_in
 
 _SET = ("apps/v1", "StatefulSet")
 _POD = ("v1", "Pod")
@@ -14,7 +15,8 @@ _POD = ("v1", "Pod")
 
 def goes(stateful_set: Object, when: str) -> bool:
     """`when` is `whenDeleted` or `whenScaled`."""
-    return (spec(stateful_set).get("persistentVolumeClaimRetentionPolicy") or {}).get(when) == "Delete"
+    policy: str | None = get_in(spec(stateful_set), "persistentVolumeClaimRetentionPolicy", when)
+    return policy == "Delete"
 
 
 def is_stale(claim: Object, stateful_set: Object, pod_name: str) -> bool:

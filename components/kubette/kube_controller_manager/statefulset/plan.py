@@ -15,6 +15,7 @@ from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.expectations import slow_start_batches
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.statefulset import pods_of
+from kubette.stdx.mappings import get_in
 
 
 class Create(NamedTuple):
@@ -101,11 +102,12 @@ def template_data(stateful_set: Object) -> Object:
 
 
 def is_rolling(stateful_set: Object) -> bool:
-    return bool((spec(stateful_set).get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
+    return bool(get_in(spec(stateful_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate")
 
 
 def _rolling_update(stateful_set: Object) -> Object | None:
-    return (spec(stateful_set).get("updateStrategy") or {}).get("rollingUpdate")
+    rolling_update: Object | None = get_in(spec(stateful_set), "updateStrategy", "rollingUpdate")
+    return rolling_update
 
 
 def _min_ready_s(stateful_set: Object) -> int:

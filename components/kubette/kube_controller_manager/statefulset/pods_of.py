@@ -6,6 +6,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx.mappings import get_in
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"
@@ -24,7 +25,7 @@ def is_member(stateful_set: Object, pod: Object) -> bool:
 
 
 def start_ordinal(stateful_set: Object) -> int:
-    return int((spec(stateful_set).get("ordinals") or {}).get("start") or 0)
+    return int(get_in(spec(stateful_set), "ordinals", "start") or 0)
 
 
 def replicas(stateful_set: Object) -> int:
@@ -51,7 +52,7 @@ def is_claim_of(stateful_set: Object, claim: Object) -> bool:
 
 def claims(stateful_set: Object, number: int) -> list[Object]:
     """The PersistentVolumeClaims of one ordinal; they outlive the pod, that is the point."""
-    labels = (spec(stateful_set).get("selector") or {}).get("matchLabels") or {}
+    labels = get_in(spec(stateful_set), "selector", "matchLabels") or {}
     found = []
     for template in spec(stateful_set).get("volumeClaimTemplates") or []:
         claim = objects.copy(template)
@@ -86,7 +87,7 @@ def _claim_names(stateful_set: Object, pod: Object) -> dict[str, str]:
 def _has_storage(stateful_set: Object, pod: Object) -> bool:
     mounted = {}
     for volume in spec(pod).get("volumes") or []:
-        mounted[volume["name"]] = (volume.get("persistentVolumeClaim") or {}).get("claimName")
+        mounted[volume["name"]] = get_in(volume, "persistentVolumeClaim", "claimName")
     return _claim_names(stateful_set, pod).items() <= mounted.items()
 
 

@@ -12,6 +12,7 @@ from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection
 from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo
 from kubette.kube_scheduler.plugins.image_locality import BYTES_MIN, BYTES_PER_CONTAINER_MAX, images_of
 from kubette.kube_scheduler.plugins.node_placement import NOT_SELECTED, NodeAffinity
+from kubette.stdx.mappings import get_in
 
 
 def tolerations(pod: Object) -> str:
@@ -52,7 +53,7 @@ def selected(pod: Object, table: Table) -> Array:
     mask = table.everywhere(True)
     for key, value in (pod["spec"].get("nodeSelector") or {}).items():
         mask &= table.has_label_value(key, value)
-    required = ((pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}).get("requiredDuringSchedulingIgnoredDuringExecution")
+    required = get_in(pod["spec"], "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
     if required is not None:
         mask &= np.any([_matching(term, table) for term in required.get("nodeSelectorTerms") or ()], axis=0)
     return mask

@@ -9,6 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo
+from kubette.stdx.mappings import get_in
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -63,8 +64,8 @@ class Wishes:
 
     @classmethod
     def of(cls, pod: Object) -> "Wishes":
-        near = (pod["spec"].get("affinity") or {}).get("podAffinity") or {}
-        far = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
+        near = get_in(pod["spec"], "affinity", "podAffinity") or {}
+        far = get_in(pod["spec"], "affinity", "podAntiAffinity") or {}
         return cls(
             tuple(Term.of(pod, term) for term in near.get(_REQUIRED) or ()),
             tuple(Term.of(pod, term) for term in far.get(_REQUIRED) or ()),

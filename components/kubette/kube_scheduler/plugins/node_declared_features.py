@@ -22,5 +22,6 @@ class NodeDeclaredFeatures(Plugin):
         return needed_features(pod["spec"]) or SKIP
 
     def filter(self, state: set[str], pod: Object, node: NodeInfo) -> Rejection | None:
-        declared = (node.node.get("status") or {}).get("declaredFeatures") or ()
+        status = node.node.get("status") or {}
+        declared = status.get("declaredFeatures") or ()
         return None if state.issubset(declared) else unresolvable("node(s) didn't match Pod's required features")

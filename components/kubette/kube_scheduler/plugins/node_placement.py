@@ -8,6 +8,7 @@ from kubette.api.taints import tolerates
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, scaled, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo, host_ports
+from kubette.stdx.mappings import get_in
 
 NOT_SELECTED = unresolvable("node(s) didn't match Pod's node affinity/selector")
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -27,7 +28,8 @@ class NodeUnschedulable(Plugin):
         return tolerates(pod, _UNSCHEDULABLE_TAINT)
 
     def filter(self, state: bool, pod: Object, node: NodeInfo) -> Rejection | None:
-        if not (node.node.get("spec") or {}).get("unschedulable") or state:
+        node_spec = node.node.get("spec") or {}
+        if not node_spec.get("unschedulable") or state:
             return None
         return unresolvable("node(s) were unschedulable")
 
@@ -56,7 +58,7 @@ class NodeAffinity(Plugin):
         return self.enforce(node) or (None if node_selectors.required_matches(pod, node.labels, node.name) else NOT_SELECTED)
 
     def preferences(self, pod: Object) -> list[Object]:
-        affinities = (pod["spec"].get("affinity") or {}).get("nodeAffinity"), self.args.get("addedAffinity")
+        affinities = get_in(pod["spec"], "affinity", "nodeAffinity"), self.args.get("addedAffinity")
         return [term for affinity in affinities for term in (affinity or {}).get(_PREFERRED) or ()]
 
     def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:

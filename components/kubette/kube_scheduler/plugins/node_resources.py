@@ -8,6 +8,7 @@ from typing import Any
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import Amounts, NodeInfo, ranked_requests, requests
+from kubette.stdx.mappings import get_in
 
 LEAST, MOST, RATIO = STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 SHAPE_SCORE_MAX = 10
@@ -33,7 +34,7 @@ class NodeResourcesFit(Plugin):
         super().__init__(args)
         self._scoring = self.args.get("scoringStrategy") or {}
         self.strategy = self._scoring.get("type") or LEAST
-        shape = (self._scoring.get("requestedToCapacityRatio") or {}).get("shape") or []
+        shape = get_in(self._scoring, "requestedToCapacityRatio", "shape") or []
         self.score_by_percent = [_on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)]
 
     def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:

@@ -12,6 +12,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
+from kubette.stdx.mappings import get_in
 
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
 ELSEWHERE = "node(s) didn't match PersistentVolume's node affinity"
@@ -55,7 +56,7 @@ class VolumeBinding(Plugin):
                 return unresolvable(foreign)
             if meta.is_being_deleted(claim):
                 return unresolvable(f'persistentvolumeclaim "{name}" is being deleted')
-            if (claim.get("status") or {}).get("phase") == "Lost":
+            if get_in(claim, "status", "phase") == "Lost":
                 return unresolvable(
                     f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{claim["spec"].get("volumeName") or ""}"'
                 )
@@ -87,7 +88,7 @@ def chosen(pod: Object, node: str, snapshot: Snapshot) -> Choice | None:
 
 
 def reaches(node: NodeInfo, volume: Object) -> bool:
-    required: Any = (volume["spec"].get("nodeAffinity") or {}).get("required")
+    required: Any = get_in(volume["spec"], "nodeAffinity", "required")
     if not required:
         return True
     return any(node_selectors.term_matches(term, node.labels, node.name) for term in required.get("nodeSelectorTerms") or ())

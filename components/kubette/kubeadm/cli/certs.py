@@ -9,6 +9,7 @@ from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
+from kubette.stdx.mappings import get_in
 
 _RESTART = (
     "\nDone renewing certificates. You must restart the kube-apiserver, kube-controller-manager, kube-scheduler and etcd, "
@@ -122,8 +123,8 @@ def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
     if not loaded or "cert-dir" in options.changed:
         cluster = dataclasses.replace(cluster, certificates_dir=options.cert_dir)
     init = (loaded.by_kind.get("InitConfiguration") if loaded else None) or {}
-    name = (init.get("nodeRegistration") or {}).get("name") or socket.gethostname().lower()
-    address = (init.get("localAPIEndpoint") or {}).get("advertiseAddress") or local_address.default()
+    name = get_in(init, "nodeRegistration", "name") or socket.gethostname().lower()
+    address = get_in(init, "localAPIEndpoint", "advertiseAddress") or local_address.default()
     signing_requests.generate(Context(cluster, config.Local(name, address), say), Path(options.kubeconfig_dir))
     return 0
 

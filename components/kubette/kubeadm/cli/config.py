@@ -13,6 +13,7 @@ from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.stdx import files
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -31,7 +32,7 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
         loaded = load(options.config)
         cluster = loaded.cluster(command_line.own_release())
         init = loaded.by_kind.get("InitConfiguration") or {}
-        socket = (init.get("nodeRegistration") or {}).get("criSocket", "")
+        socket = get_in(init, "nodeRegistration", "criSocket", default="")
     else:
         cluster = Cluster(
             command_line.chosen_version(options.kubernetes_version), image_repository=options.image_repository, feature_gates=options.feature_gates

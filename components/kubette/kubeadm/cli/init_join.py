@@ -13,6 +13,7 @@ from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, Local
+from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
     from kubette.kubeadm.phases.context import Context
@@ -202,7 +203,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
 def _equip(context: "Context", options: Options, document: dict[str, Any], command: str) -> None:
     """What init and join share: timeouts, patches, and where a dry run puts its files."""
     context.timeouts = timeouts.seconds(document.get("timeouts"))
-    context.patches = patches.load(options.patches or (document.get("patches") or {}).get("directory") or "", say)
+    context.patches = patches.load(options.patches or get_in(document, "patches", "directory") or "", say)
     context.dry_run = options.dry_run or bool(document.get("dryRun"))
     config.refuse(validation.certificate_key("certificateKey", context.certificate_key))
     if context.dry_run:

@@ -18,6 +18,7 @@ from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade_policy import Allowed
+from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
     from kubette.client.rest import Client
@@ -87,7 +88,7 @@ def _configure(options: Options, part: str) -> None:
     for name, destination in (("ignorePreflightErrors", "ignore_preflight_errors"), ("skipPhases", "skip_phases")):
         if wanted.get(name):
             setattr(options, destination, [*getattr(options, destination, ()), *wanted[name]])
-    if (wanted.get("patches") or {}).get("directory"):
+    if get_in(wanted, "patches", "directory"):
         options.patches = wanted["patches"]["directory"]
     if wanted.get("kubernetesVersion") and not options.args:
         options.args = [wanted["kubernetesVersion"]]

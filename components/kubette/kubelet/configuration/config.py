@@ -20,6 +20,7 @@ from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.decisions import eviction
 from kubette.stdx import mappings
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -309,13 +310,13 @@ def _apply(config: Config, document: Object) -> None:
     authentication = document.get("authentication") or {}
     authorization = document.get("authorization") or {}
     webhook = authentication.get("webhook") or {}
-    config.client_ca_file = (authentication.get("x509") or {}).get("clientCAFile") or ""
-    config.anonymous = bool((authentication.get("anonymous") or {}).get("enabled", False))
+    config.client_ca_file = get_in(authentication, "x509", "clientCAFile") or ""
+    config.anonymous = bool(get_in(authentication, "anonymous", "enabled", default=False))
     config.webhook_authentication = bool(webhook.get("enabled", True))
     config.webhook_authentication_ttl_s = duration(webhook.get("cacheTTL"), config.webhook_authentication_ttl_s)
     config.authorization_mode = authorization.get("mode") or "Webhook"
-    config.authorized_ttl_s = duration((authorization.get("webhook") or {}).get("cacheAuthorizedTTL"), config.authorized_ttl_s)
-    config.unauthorized_ttl_s = duration((authorization.get("webhook") or {}).get("cacheUnauthorizedTTL"), config.unauthorized_ttl_s)
+    config.authorized_ttl_s = duration(get_in(authorization, "webhook", "cacheAuthorizedTTL"), config.authorized_ttl_s)
+    config.unauthorized_ttl_s = duration(get_in(authorization, "webhook", "cacheUnauthorizedTTL"), config.unauthorized_ttl_s)
     # Who sets how often the status is computed has meant how often it is reported, before there were two fields.
     config.status_report_s = duration(document.get("nodeStatusUpdateFrequency"), config.status_report_s)
     for attribute, name in _DURATIONS.items():
@@ -335,7 +336,7 @@ def _apply(config: Config, document: Object) -> None:
     one_by_one = document.get("serializeImagePulls", parallel is None or parallel < 2)
     config.pulls_max = 1 if one_by_one else parallel or 0
     config.cpu_quota_period_s = duration(document.get("cpuCFSQuotaPeriod"), 0.1) if document.get("cpuCFSQuota", True) else 0.0
-    longest = (document.get("crashLoopBackOff") or {}).get("maxContainerRestartPeriod")
+    longest = get_in(document, "crashLoopBackOff", "maxContainerRestartPeriod")
     config.crash_loop_s_max = flags.parse_duration(longest) if longest else None
     config.evictions = _evictions(document)
     if document.get("containerLogMaxSize"):
@@ -347,7 +348,7 @@ def _apply(config: Config, document: Object) -> None:
             ) from None
     _apply_reservations(config, document)
     config.shutdown_periods = _shutdown_periods(document)
-    config.verbosity = int((document.get("logging") or {}).get("verbosity") or 0)
+    config.verbosity = int(get_in(document, "logging", "verbosity") or 0)
     if "/" in config.runtime_endpoint and "://" not in config.runtime_endpoint:
         config.runtime_endpoint = f"unix://{config.runtime_endpoint}"
 

@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.component_base import flags, tls_names
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.stdx.mappings import get_in
 
 _ENFORCEMENTS = ("pods", "system-reserved", "system-reserved-compressible", "kube-reserved", "kube-reserved-compressible", "none")
 _TOPOLOGY_POLICIES = ("none", "best-effort", "restricted", "single-numa-node")
@@ -85,7 +86,7 @@ def _words(document: Mapping[str, Any]) -> Iterator[str]:
     mode = document.get("hairpinMode") or "promiscuous-bridge"
     if mode not in _HAIRPIN_MODES:
         yield f'option "{mode}" specified for hairpinMode (--hairpin-mode). Valid options are "none", "hairpin-veth" or "promiscuous-bridge"'
-    swap = (document.get("memorySwap") or {}).get("swapBehavior") or ""
+    swap = get_in(document, "memorySwap", "swapBehavior") or ""
     if swap not in ("", "NoSwap", "LimitedSwap"):
         yield f'memorySwap.swapBehavior "{swap}" must be one of: "", "LimitedSwap" or "NoSwap"'
     yield from _encryption(document)

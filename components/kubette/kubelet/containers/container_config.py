@@ -17,6 +17,7 @@ from kubette.kubelet.cri.runtime_state import Container
 from kubette.kubelet.decisions import app_armor, environment, quality_of_service, sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 MASKED_PATHS: tuple[str, ...] = (
     "/proc/asound",
@@ -138,7 +139,7 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
         linux.sysctls[sysctls.dotted(sysctl["name"])] = str(sysctl["value"])
     security = linux.security_context
     security.namespace_options.CopyFrom(_namespaces(pod))
-    security.privileged = any((c.get("securityContext") or {}).get("privileged") for c in pod_spec.all_containers(pod))
+    security.privileged = any(get_in(c, "securityContext", "privileged") for c in pod_spec.all_containers(pod))
     for name, target in (("runAsUser", security.run_as_user), ("runAsGroup", security.run_as_group)):
         if context.get(name) is not None and (name == "runAsUser" or context.get("runAsUser") is not None):
             target.value = int(context[name])
@@ -155,7 +156,7 @@ def _groups(context: Object) -> list[int]:
 
 
 def _groups_policy(pod: Pod) -> Any:
-    return api_pb2.SupplementalGroupsPolicy.Value((pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") or "Merge")
+    return api_pb2.SupplementalGroupsPolicy.Value(get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") or "Merge")
 
 
 def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
@@ -191,7 +192,7 @@ def effective_security_context(pod: Pod, container: Object) -> Object:
 def without_effect(pod: Pod, container: Object) -> list[str]:
     """The parts of the security context that ask for a confinement which a node may run the container without."""
     context = effective_security_context(pod, container)
-    asked = ["seccompProfile"] if (context.get("seccompProfile") or {}).get("type") == "RuntimeDefault" else []
+    asked = ["seccompProfile"] if get_in(context, "seccompProfile", "type") == "RuntimeDefault" else []
     return [*asked, *(["seLinuxOptions"] if context.get("seLinuxOptions") else [])]
 
 
@@ -256,7 +257,7 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
             propagation=_PROPAGATION.get(mount.propagation, api_pb2.PROPAGATION_PRIVATE),
             recursive_read_only=mount.recursive_read_only,
         )
-    if stop_signal := (container.get("lifecycle") or {}).get("stopSignal"):
+    if stop_signal := get_in(container, "lifecycle", "stopSignal"):
         number: Any = api_pb2.Signal.Value(f"SIGNAL_{str(stop_signal).replace('+', 'PLUS').replace('-', 'MINUS')}")
         config.stop_signal = number
     config.linux.resources.CopyFrom(linux_resources(pod, container, node))
@@ -277,7 +278,7 @@ def _annotations(pod: Pod, container: Object, restart_count: int) -> dict[str, s
         annotations["io.kubernetes.pod.deletionGracePeriod"] = str(pod["metadata"]["deletionGracePeriodSeconds"])
     if pod["spec"].get("terminationGracePeriodSeconds") is not None:
         annotations["io.kubernetes.pod.terminationGracePeriod"] = str(pod["spec"]["terminationGracePeriodSeconds"])
-    if pre_stop := (container.get("lifecycle") or {}).get("preStop"):
+    if pre_stop := get_in(container, "lifecycle", "preStop"):
         annotations["io.kubernetes.container.preStopHandler"] = json.dumps(pre_stop)
     if container.get("ports"):
         annotations["io.kubernetes.container.ports"] = json.dumps(container["ports"])
@@ -299,7 +300,7 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
     resources = container.get("resources") or {}
     # A container without a limit of its own may use all that the pod may.
     requests = resources.get("requests") or {}
-    limits = {**((pod["spec"].get("resources") or {}).get("limits") or {}), **(resources.get("limits") or {})}
+    limits = {**(get_in(pod["spec"], "resources", "limits") or {}), **(resources.get("limits") or {})}
     cpu_limit = quantity.parse(limits.get("cpu", "0")).milli_value
     cpu_request = quantity.parse(requests.get("cpu", "0")).milli_value
     if "cpu" not in requests:

@@ -20,6 +20,7 @@ from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.stdx import tasks
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -81,11 +82,11 @@ class ContainerStopper:
                 raise
 
     async def _pre_stop(self, pod: Pod | None, spec: dict[str, Any], container: Container) -> None:
-        hook = (spec.get("lifecycle") or {}).get("preStop")
+        hook = get_in(spec, "lifecycle", "preStop")
         if not hook or container.state is not ContainerState.RUNNING:
             return
         known = pod or {"metadata": {"name": ""}}
-        ip = (known.get("status") or {}).get("podIP") or ""
+        ip = get_in(known, "status", "podIP") or ""
         try:
             fallback = await lifecycle_hooks.run(self._cri, container.id, known, spec, hook, ip)
         except lifecycle_hooks.HookError as error:

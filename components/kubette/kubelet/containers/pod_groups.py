@@ -15,6 +15,7 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx import control_groups
+from kubette.stdx.mappings import get_in
 
 # Upstream's least weight is 2. A machine has only a share of the host's processors, and with that
 # weight kube-proxy, which requests nothing, would stand still whenever the host is busy.
@@ -91,7 +92,7 @@ class PodGroups:
 
 def _may_outgrow_limits(pod: Pod) -> bool:
     """Whether the runtime may raise a container's memory limit for a stand-in, so that the sum would be too low."""
-    if "memory" in ((pod["spec"].get("resources") or {}).get("limits") or {}):
+    if "memory" in (get_in(pod["spec"], "resources", "limits") or {}):
         return False
     for container in [*pod_spec.init_containers(pod), *pod_spec.containers(pod)]:
         limit = resize.effective(pod, container["name"])["limits"].get("memory", "0")

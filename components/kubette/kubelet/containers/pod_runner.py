@@ -32,6 +32,7 @@ from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.stdx import cluster_time, tasks
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -208,7 +209,7 @@ class PodRunner:
             raise
         self._warn(pod, name, shortfalls.of_image(container["image"], image.stand_in))
         self._warn(pod, name, shortfalls.of_container(pod, container, self._cri.abilities))
-        if hook := (container.get("lifecycle") or {}).get("postStart"):
+        if hook := get_in(container, "lifecycle", "postStart"):
             await self._post_start(pod, container, container_id, hook, sandbox)
 
     def _warn(self, pod: pod_spec.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
@@ -290,7 +291,7 @@ class PodRunner:
 
     async def _post_start(self, pod: pod_spec.Pod, container: dict[str, Any], container_id: str, hook: dict[str, Any], sandbox: _Sandbox) -> None:
         """The pod's status shows the container only after this, because the sync looks at the runtime again only then."""
-        ip = sandbox.ips[0] if sandbox.ips else (pod.get("status") or {}).get("podIP") or ""
+        ip = sandbox.ips[0] if sandbox.ips else get_in(pod, "status", "podIP") or ""
         try:
             fallback = await lifecycle_hooks.run(self._cri, container_id, pod, container, hook, ip)
         except lifecycle_hooks.HookError as error:

@@ -7,6 +7,7 @@ from typing import Any
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,8 +23,8 @@ def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
 
 
 def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilities) -> Iterator[Shortfall]:
-    of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
-    own = (container.get("resources") or {}).get("limits") or {}
+    of_pod = get_in(pod["spec"], "resources", "limits") or {}
+    own = get_in(container, "resources", "limits") or {}
     if names := [name for name in abilities.unenforced_limits if name in own or name in of_pod]:
         message = (
             f"Limits for {' and '.join(names)} are not enforced, because the host has not delegated the cgroup "

@@ -13,6 +13,7 @@ from kubette.apimachinery import quantity
 from kubette.kubelet.decisions import sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 OS_LABEL = "kubernetes.io/os"
 SAFE_SYSCTLS = sysctls.SAFE
@@ -53,12 +54,12 @@ def admit(
         return Rejection("SysctlForbidden", f"forbidden sysctl: {refusal}")
     if rejection := _operating_system(pod) or room(pod, active, allocatable):
         return rejection
-    labels = (node.get("metadata") or {}).get("labels") or {}
-    if not node_affinity_matches(pod, labels, str((node.get("metadata") or {}).get("name", ""))):
+    labels = get_in(node, "metadata", "labels") or {}
+    if not node_affinity_matches(pod, labels, str(get_in(node, "metadata", "name", default=""))):
         return _failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     if _ports_collide(pod, active):
         return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
-    for taint in (node.get("spec") or {}).get("taints") or []:
+    for taint in get_in(node, "spec", "taints") or []:
         if taint.get("effect") == "NoExecute" and not taints.tolerates(pod, taint):
             return _failed("TaintToleration", "node(s) had taints that the pod didn't tolerate")
     return None
@@ -79,9 +80,9 @@ def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
 
 def _operating_system(pod: Pod) -> Rejection | None:
     """A node runs Linux, whatever somebody has made of its label."""
-    if (pod["metadata"].get("labels") or {}).get(OS_LABEL, "linux") != "linux":
+    if get_in(pod["metadata"], "labels", OS_LABEL, default="linux") != "linux":
         return Rejection("PodOSSelectorNodeLabelDoesNotMatch", "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label")
-    if (pod["spec"].get("os") or {}).get("name", "linux") != "linux":
+    if get_in(pod["spec"], "os", "name", default="linux") != "linux":
         return Rejection("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
     return None
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 _ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 _TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
@@ -10,7 +11,7 @@ _TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
 
 def profile_of(pod: pod_spec.Pod, container: dict[str, Any]) -> dict[str, Any] | None:
     """The container's field comes first, then its annotation, and then the pod's field."""
-    own: dict[str, Any] | None = (container.get("securityContext") or {}).get("appArmorProfile")
+    own: dict[str, Any] | None = get_in(container, "securityContext", "appArmorProfile")
     if own:
         return own
     annotated = pod_spec.annotations(pod).get(_ANNOTATION + container["name"], "")
@@ -27,4 +28,5 @@ def is_required(pod: pod_spec.Pod) -> bool:
 
 
 def _profile_of_pod(pod: pod_spec.Pod) -> dict[str, Any] | None:
-    return (pod["spec"].get("securityContext") or {}).get("appArmorProfile")
+    profile: dict[str, Any] | None = get_in(pod["spec"], "securityContext", "appArmorProfile")
+    return profile

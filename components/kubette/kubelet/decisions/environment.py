@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from kubette.apimachinery import go_values, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 
 class InvalidEnvironment(Exception):
@@ -67,7 +68,7 @@ def service_variables(services: list[Object], namespace: str, enable_service_lin
 
 
 def _has_cluster_ip(service: Object) -> bool:
-    return (service.get("spec") or {}).get("clusterIP") not in (None, "", "None")
+    return get_in(service, "spec", "clusterIP") not in (None, "", "None")
 
 
 def _links(service: Object) -> dict[str, str]:
@@ -114,7 +115,7 @@ def needed_objects(container: Object) -> set[tuple[str, str]]:
 
 def needed_files(container: Object) -> set[tuple[str, str]]:
     """(volume, path in it) of every file that variables are taken from."""
-    references = [(entry.get("valueFrom") or {}).get("fileKeyRef") for entry in container.get("env") or []]
+    references = [get_in(entry, "valueFrom", "fileKeyRef") for entry in container.get("env") or []]
     return {(reference["volumeName"], reference["path"]) for reference in references if reference}
 
 
@@ -197,7 +198,7 @@ def field_value(pod: Object, path: str) -> str:
     spec = pod["spec"]
     status = pod.get("status") or {}
     if subscript := re.fullmatch(r"metadata\.(annotations|labels)\['(.+)'\]", path):
-        return str((metadata.get(subscript[1]) or {}).get(subscript[2], ""))
+        return str(get_in(metadata, subscript[1], subscript[2], default=""))
     if path in ("metadata.annotations", "metadata.labels"):
         return "\n".join(f"{k}={go_values.quoted(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items()))
     simple = {
@@ -225,11 +226,11 @@ def resource_value(pod: Object, container: Object, reference: Object, allocatabl
         container = chosen
     group, _, resource = str(reference["resource"]).partition(".")
     resources = container.get("resources") or {}
-    text = (resources.get(group) or {}).get(resource)
+    text = get_in(resources, group, resource)
     if text is None and group == "requests":
-        text = (resources.get("limits") or {}).get(resource)
+        text = get_in(resources, "limits", resource)
     if group == "limits" and not quantity.parse(text or "0"):
-        of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
+        of_pod = get_in(pod["spec"], "resources", "limits") or {}
         text = of_pod.get(resource) or allocatable.get(resource)
     value = quantity.parse(text or "0")
     divisor = quantity.parse(reference.get("divisor") or "1")

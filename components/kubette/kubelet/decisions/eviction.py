@@ -13,6 +13,7 @@ from kubette.apimachinery import quantity
 from kubette.component_base.flags import parse_duration
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 HARD_DEFAULTS = {
     "memory.available": "100Mi",
@@ -220,7 +221,7 @@ def _offenders(pod: Pod, resource: str, usage: Mapping[str, int]) -> list[pod_sp
 
 
 def _request(owner: pod_spec.Container, resource: str) -> str:
-    return str(((owner.get("resources") or {}).get("requests") or {}).get(resource, "0"))
+    return str(get_in(owner, "resources", "requests", resource, default="0"))
 
 
 def _binary(amount: int) -> str:

@@ -6,6 +6,7 @@ from kubette.api import pod_resources
 from kubette.apimachinery import quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 STORAGE = "ephemeral-storage"
 
@@ -42,4 +43,4 @@ def _size_limit(volume: Mapping[str, object]) -> str:
 
 
 def _limit(container: pod_spec.Container) -> str:
-    return str(((container.get("resources") or {}).get("limits") or {}).get(STORAGE) or "")
+    return str(get_in(container, "resources", "limits", STORAGE) or "")

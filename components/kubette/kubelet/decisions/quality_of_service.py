@@ -5,6 +5,7 @@ from typing import Any
 from kubette.api.qos import BEST_EFFORT, GUARANTEED, qos_class
 from kubette.apimachinery import quantity
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 SHARES_MIN = 2
 SHARES_MAX = 262_144
@@ -36,7 +37,7 @@ def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity:
 
 
 def _memory(owner: dict[str, Any]) -> int:
-    return quantity.parse(((owner.get("resources") or {}).get("requests") or {}).get("memory", "0")).value
+    return quantity.parse(get_in(owner, "resources", "requests", "memory", default="0")).value
 
 
 def cpu_shares(milli_cpu: int) -> int:

@@ -15,6 +15,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 RESIZABLE = ("cpu", "memory")
 PENDING = "PodResizePending"
@@ -175,7 +176,7 @@ def changes(before: Pod, after: Pod) -> list[Change]:
 def effective(pod: Pod, name: str) -> Object:
     """A container's resources, with the pod's limits where it has none of its own."""
     own = (pod_spec.find_container(pod, name) or {}).get("resources") or {}
-    of_pod = (pod["spec"].get("resources") or {}).get("limits") or {}
+    of_pod = get_in(pod["spec"], "resources", "limits") or {}
     return {**own, "limits": {**of_pod, **(own.get("limits") or {})}}
 
 

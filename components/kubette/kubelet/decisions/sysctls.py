@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 # These are namespaced, and setting them does no harm to other pods.
 SAFE = frozenset(
@@ -32,7 +33,7 @@ def dotted(name: str) -> str:
 
 def refusal(pod: pod_spec.Pod, unsafe: Collection[str]) -> str:
     """Why the pod may not have its sysctls, or nothing. `unsafe` are the patterns that the node's configuration allows."""
-    for entry in (pod["spec"].get("securityContext") or {}).get("sysctls") or []:
+    for entry in get_in(pod["spec"], "securityContext", "sysctls") or []:
         name = dotted(entry["name"])
         if name not in SAFE and not any(_matches(name, dotted(pattern)) for pattern in unsafe):
             return f'"{name}" not allowlisted'

@@ -16,6 +16,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import pod_status
 from kubette.kubelet.status.container_statuses import Group, Inputs
+from kubette.stdx.mappings import get_in
 
 JOB_RUNS_S = 1.0  # unless it is told otherwise; other pods run for ever
 _KILLED = 137
@@ -50,7 +51,7 @@ class Book:
     def _resume(self, pod: Pod, shown: Object) -> None:
         running = shown["state"].get("running")
         spec = pod_spec.find_container(pod, shown["name"])
-        last = running or shown["state"].get("terminated") or (shown.get("lastState") or {}).get("terminated")
+        last = running or shown["state"].get("terminated") or get_in(shown, "lastState", "terminated")
         if not last or spec is None:
             return
         started_at = timestamps.parse_time(last["startedAt"]) if last.get("startedAt") else 0.0

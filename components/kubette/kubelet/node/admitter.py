@@ -12,6 +12,7 @@ from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 NO_STRICT_GROUPS = Rejection("SupplementalGroupsPolicyNotSupported", "SupplementalGroupsPolicy=Strict is not supported in this node")
 NO_APP_ARMOR = Rejection("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
@@ -50,7 +51,7 @@ def _first_start(node: NodeState, pod: Pod, now: float) -> Rejection | None:
     """The reasons that keep a pod from starting, but do not end one that already runs."""
     if app_armor.is_required(pod) and not machine.has_app_armor():
         return NO_APP_ARMOR
-    is_strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
+    is_strict = get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") == "Strict"
     # Until the runtime has answered, nothing is known of its abilities.
     if is_strict and node.runtime_conditions and not node.abilities.strict_groups and version.major_minor() >= (1, 33):
         return NO_STRICT_GROUPS

@@ -19,6 +19,7 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -102,12 +103,12 @@ class NodeAgent:
         if extended != self._extended:
             self._extended = extended
             self._state.changed.set()
-        is_cordoned = bool((node.get("spec") or {}).get("unschedulable"))
+        is_cordoned = bool(get_in(node, "spec", "unschedulable"))
         if is_cordoned != self._is_cordoned:
             self._is_cordoned = is_cordoned
             reason = "NodeNotSchedulable" if is_cordoned else "NodeSchedulable"
             self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
-        cidr = (node.get("spec") or {}).get("podCIDR") or ""
+        cidr = get_in(node, "spec", "podCIDR") or ""
         if cidr and cidr != self._pod_cidr:
             self._pod_cidr = cidr
             self._check_runtime.set()

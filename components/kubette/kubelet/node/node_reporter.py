@@ -16,6 +16,7 @@ from kubette.kubelet.node import node_status
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.status.status_patch import normalized
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -94,7 +95,7 @@ class NodeReporter:
         self._tell(new["conditions"])
 
     def _tell_reboot(self, old: Object, boot_id: str) -> None:
-        before = (old.get("nodeInfo") or {}).get("bootID")
+        before = get_in(old, "nodeInfo", "bootID")
         if before and before != boot_id and not self._has_told_reboot:
             self._has_told_reboot = True
             self._recorder.node(WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}")

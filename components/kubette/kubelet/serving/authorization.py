@@ -13,6 +13,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -122,7 +123,7 @@ class Gatekeeper:
         if user.uid:
             spec["uid"] = user.uid
         body = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
-        allowed = bool(((await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body)).get("status") or {}).get("allowed"))
+        allowed = bool(get_in(await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body), "status", "allowed"))
         _bound(self._rights, now)
         self._rights[key] = (now + (self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s), allowed)
         return allowed

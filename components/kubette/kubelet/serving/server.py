@@ -34,6 +34,7 @@ from kubette.kubelet.serving.authorization import Gatekeeper
 from kubette.kubelet.serving.stats import Statistics
 from kubette.kubelet.status import container_statuses
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -309,7 +310,7 @@ def log_container(pod: Object, container: str, previous: bool) -> str:
     if found is None:
         raise LogError(f'container "{container}" in pod "{name}" is not available')
     state = found.get("state") or {}
-    last = (found.get("lastState") or {}).get("terminated")
+    last = get_in(found, "lastState", "terminated")
     chosen = ""
     if previous:
         if not last or not last.get("containerID"):

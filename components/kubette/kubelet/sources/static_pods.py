@@ -14,6 +14,7 @@ from kubette.api import pod_references, priorities
 from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
 PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
@@ -85,7 +86,7 @@ def _referenced(pod: Object) -> str:
     if spec.get("resourceClaims"):
         return "resourceclaims"
     for volume in spec.get("volumes") or ():
-        for source in (volume, *((volume.get("projected") or {}).get("sources") or ())):
+        for source in (volume, *(get_in(volume, "projected", "sources") or ())):
             for field, resource in _VOLUME_NEEDS.items():
                 if source.get(field) is not None:
                     return resource

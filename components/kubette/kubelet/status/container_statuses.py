@@ -12,6 +12,7 @@ from kubette.kubelet.decisions import pod_actions
 from kubette.kubelet.decisions.resize import Progress
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
+from kubette.stdx.mappings import get_in
 
 Status = dict[str, Any]
 
@@ -64,7 +65,7 @@ def unknown_end(message: str = _NOT_LOCATED) -> Object:
 def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
     """One status a container. Init containers are in the order of the spec, the others are sorted by name."""
     specs = {Group.INIT: pod_spec.init_containers, Group.REGULAR: pod_spec.containers, Group.EPHEMERAL: pod_spec.ephemeral_containers}[group](pod)
-    shown = {s["name"]: s for s in (pod.get("status") or {}).get(group.value) or []}
+    shown = {s["name"]: s for s in get_in(pod, "status", group.value) or []}
     answer = []
     for spec in specs:
         attempts = runtime.attempts(spec["name"])
@@ -161,7 +162,7 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
 
 
 def _was_restarting_all(pod: Pod) -> bool:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
+    conditions = get_in(pod, "status", "conditions") or ()
     return any(c["type"] == "AllContainersRestarting" and c.get("status") == "True" for c in conditions)
 
 
@@ -234,15 +235,15 @@ def end_statuses(pod: Pod, status: Status) -> None:
 def _has_initialized(pod: Pod, regular: list[Status], init: list[Status]) -> bool:
     if not pod_spec.init_containers(pod):
         return True
-    if any((s.get("lastState") or {}).get("terminated") or "waiting" not in s["state"] for s in regular):
+    if any(get_in(s, "lastState", "terminated") or "waiting" not in s["state"] for s in regular):
         return True
-    ends = [(init[-1].get(name) or {}).get("terminated") for name in ("lastState", "state")] if init else []
+    ends = [get_in(init[-1], name, "terminated") for name in ("lastState", "state")] if init else []
     return any(end and end["exitCode"] == 0 for end in ends)
 
 
 def _begun(init: list[Status]) -> list[Status]:
     """All but the last ones that never started; the first one always counts."""
     for index in range(len(init) - 1, -1, -1):
-        if "waiting" not in init[index]["state"] or (init[index].get("lastState") or {}).get("terminated"):
+        if "waiting" not in init[index]["state"] or get_in(init[index], "lastState", "terminated"):
             return init[: index + 1]
     return init[:1]

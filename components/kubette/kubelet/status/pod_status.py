@@ -14,6 +14,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import container_statuses
 from kubette.kubelet.status.container_statuses import Group, Inputs
+from kubette.stdx.mappings import get_in
 
 # Nobody else writes these: one that is not there any more is over.
 PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
@@ -166,7 +167,8 @@ def _last_end(known: Status | None) -> Object | None:
     """How a container that does not run ended last; None when it runs, or never ran."""
     if known is None or known["state"].get("running"):
         return None
-    return known["state"].get("terminated") or (known.get("lastState") or {}).get("terminated")
+    terminated: Object | None = known["state"].get("terminated") or get_in(known, "lastState", "terminated")
+    return terminated
 
 
 def _has_run(pod: Pod, runtime: PodRuntime) -> bool:

@@ -21,6 +21,7 @@ from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import status_patch
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -72,9 +73,9 @@ class StatusManager:
         if self._terminations is None:
             return
         for field, container_type in _CONTAINER_TYPES.items():
-            counted = {one["name"] for one in old.get(field) or () if (one.get("state") or {}).get("terminated")}
+            counted = {one["name"] for one in old.get(field) or () if get_in(one, "state", "terminated")}
             for entry in new.get(field) or ():
-                ended = (entry.get("state") or {}).get("terminated")
+                ended = get_in(entry, "state", "terminated")
                 if ended and entry["name"] not in counted:
                     self._terminations.inc(container_type, str(ended.get("exitCode", 0)), ended.get("reason", ""))
 

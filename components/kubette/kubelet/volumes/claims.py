@@ -8,6 +8,7 @@ from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kubelet.volumes.payloads import UnprocessedError, VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
+from kubette.stdx.mappings import get_in
 
 
 class ClaimReader:
@@ -28,13 +29,13 @@ class ClaimReader:
             if is_new and meta.is_being_deleted(claim):
                 raise UnprocessedError(f"error processing PVC {key}: PVC is being deleted")
             volume = claim["spec"].get("volumeName")
-            if not volume or (claim.get("status") or {}).get("phase") != "Bound":
+            if not volume or get_in(claim, "status", "phase") != "Bound":
                 raise UnprocessedError(f"error processing PVC {key}: PVC is not bound")
             found = await self._client.get(resources.PERSISTENTVOLUMES, "", volume)
         except ApiError as error:
             prefix = f"error processing PVC {key}: failed to fetch PVC from API server"
             raise UnprocessedError(f"{prefix}: {error}" if not is_not_found(error) else f"{prefix}: {error.message}") from error
-        if (found["spec"].get("claimRef") or {}).get("uid") != meta.uid(claim):
+        if get_in(found["spec"], "claimRef", "uid") != meta.uid(claim):
             raise UnprocessedError(
                 f"error processing PVC {key}: failed to fetch PV {volume} from API server: pv's claimRef does not point to this claim"
             )

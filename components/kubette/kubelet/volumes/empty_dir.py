@@ -3,15 +3,16 @@
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 
 def memory_size(pod: Object, source: Object, allocatable: int) -> int:
     """In bytes: the least of what the volume, the pod's memory limit and the node allow."""
     sizes = [allocatable]
-    limits = [((c.get("resources") or {}).get("limits") or {}).get("memory") for c in pod_spec.containers(pod)]
+    limits = [get_in(c, "resources", "limits", "memory") for c in pod_spec.containers(pod)]
     if limits and all(limits):
         sizes.append(sum(quantity.parse(limit).value for limit in limits))
-    if of_pod := ((pod["spec"].get("resources") or {}).get("limits") or {}).get("memory"):
+    if of_pod := get_in(pod["spec"], "resources", "limits", "memory"):
         sizes.append(quantity.parse(of_pod).value)
     if limit := limit_of(source):
         sizes.append(limit)

@@ -15,12 +15,13 @@ from kubette.kubelet.volumes.file_systems import ToolError
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 
 _RESIZE_CONDITIONS = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
 
 
 def _storage(owner: Object, field: str) -> str:
-    return str((owner.get(field) or {}).get("storage") or "")
+    return str(get_in(owner, field, "storage") or "")
 
 
 def compute_size(held: Claimed) -> str:

@@ -33,6 +33,7 @@ from kubette.kubelet.volumes.stats import Usage
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx import id_maps
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -180,7 +181,7 @@ class VolumeManager:
 
     @staticmethod
     def _group(pod: Object) -> int | None:
-        group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
+        group = get_in(pod["spec"], "securityContext", "fsGroup")
         return None if group is None else int(group)
 
     def _empty_dir(self, pod: Object, path: Path, source: Object) -> None:
@@ -228,7 +229,7 @@ class VolumeManager:
 
     def claim_in_use(self, uid: str, name: str) -> Claimed | None:
         """The claim behind a volume of a pod that has begun to use it."""
-        held = (self._in_use.get(uid) or {}).get(name)
+        held = get_in(self._in_use, uid, name)
         return held[0] if held else None
 
     async def stats(self, pod: Object) -> list[Object]:

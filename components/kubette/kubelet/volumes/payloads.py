@@ -7,6 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.file import File
+from kubette.stdx.mappings import get_in
 
 Objects = Mapping[tuple[str, str], Object | None]
 DEFAULT_MODE = 0o644
@@ -36,7 +37,7 @@ class UnprocessedError(VolumeError):
 def references(volume: Object) -> set[tuple[str, str]]:
     """(`configmaps`|`secrets`, name) of all that the volume shows."""
     found = set()
-    for source in [volume, *((volume.get("projected") or {}).get("sources") or [])]:
+    for source in [volume, *(get_in(volume, "projected", "sources") or [])]:
         if "configMap" in source:
             found.add(("configmaps", str(source["configMap"].get("name", ""))))
         if "secret" in source:
@@ -47,7 +48,7 @@ def references(volume: Object) -> set[tuple[str, str]]:
 
 def tokens(volume: Object) -> list[Object]:
     """The service account token sources of a projected volume."""
-    return [s["serviceAccountToken"] for s in (volume.get("projected") or {}).get("sources") or [] if "serviceAccountToken" in s]
+    return [s["serviceAccountToken"] for s in get_in(volume, "projected", "sources") or [] if "serviceAccountToken" in s]
 
 
 def files(pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]) -> dict[str, File]:
@@ -80,7 +81,7 @@ def _part(pod: Object, part: Object, mode: int, objects: Objects, token_of: Mapp
     if "serviceAccountToken" in part:
         path = part["serviceAccountToken"]["path"]
         owner = _common_user(pod)
-        has_group = (pod["spec"].get("securityContext") or {}).get("fsGroup") is not None
+        has_group = get_in(pod["spec"], "securityContext", "fsGroup") is not None
         # A token is readable by everybody only if there is no other way to let the containers read it.
         return {path: File(token_of[path].encode(), 0o600 if has_group or owner is not None else mode, owner)}
     raise VolumeError(f"unsupported projected volume source: {', '.join(sorted(part))}")
@@ -92,10 +93,10 @@ def _mode(given: int | None, default: int) -> int:
 
 def _common_user(pod: Object) -> int | None:
     """The `runAsUser` of all the pod's containers, or None if they differ or one has none."""
-    of_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
+    of_pod = get_in(pod["spec"], "securityContext", "runAsUser")
     users = set()
     for container in pod_spec.all_containers(pod):
-        own = (container.get("securityContext") or {}).get("runAsUser")
+        own = get_in(container, "securityContext", "runAsUser")
         users.add(of_pod if own is None else own)
     return users.pop() if len(users) == 1 else None
 

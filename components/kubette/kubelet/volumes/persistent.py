@@ -9,6 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import has_begun as has_begun
 from kubette.kubelet.volumes.payloads import VolumeError
+from kubette.stdx.mappings import get_in
 
 READ_ONLY = ("configMap", "secret", "downwardAPI", "projected")
 
@@ -36,7 +37,7 @@ class Claimed:
 
 def is_read_only(volume: Object) -> bool:
     """Whether no container may write to this volume of a pod, whatever its mount says."""
-    return any(kind in volume for kind in READ_ONLY) or bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
+    return any(kind in volume for kind in READ_ONLY) or bool(get_in(volume, "persistentVolumeClaim", "readOnly"))
 
 
 def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
@@ -48,7 +49,7 @@ def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
     if held.is_block and not held.is_local:
         raise VolumeError("only local volumes can be mapped as block devices", "MapVolume.FindMapperPluginBySpec failed")
-    required = (held.volume["spec"].get("nodeAffinity") or {}).get("required")
+    required = get_in(held.volume["spec"], "nodeAffinity", "required")
     if required and not any(node_selectors.term_matches(term, labels, node) for term in required.get("nodeSelectorTerms") or ()):
         operation = "MapVolume" if held.is_block else "MountVolume"
         raise VolumeError("no matching NodeSelectorTerms", f"{operation}.NodeAffinity check failed")

@@ -12,6 +12,7 @@ from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
 from kubette.cluster.errors import CommandError
 from kubette.component_base import interpreter
 from kubette.machines import layout
+from kubette.stdx.mappings import get_in
 from kubette.tools.at import server
 from kubette.tools.at.past import Past
 
@@ -38,7 +39,7 @@ async def run(place: layout.Layout, revision: int, words: list[str]) -> int:
 def _namespace(context: str) -> str:
     """The one that the user's kubectl is in."""
     entries = kubeconfig_file.read(kubeconfig_file.default_path(dict(os.environ))).get("contexts") or []
-    return next(((entry.get("context") or {}).get("namespace") for entry in entries if entry.get("name") == context), None) or "default"
+    return next((get_in(entry, "context", "namespace") for entry in entries if entry.get("name") == context), None) or "default"
 
 
 async def _kubectl(words: list[str], environment: dict[str, str]) -> int:

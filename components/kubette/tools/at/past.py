@@ -14,6 +14,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.errors import CommandError
+from kubette.stdx.mappings import get_in
 
 
 class RevisionError(CommandError):
@@ -78,7 +79,7 @@ class Past:
         """A list or a Table, or a page of one."""
         answer = await self.api.request("GET", path, params if params.get("continue") else {**params, **_exactly(self.revision)}, accept=accept)
         # What is not stored (metrics, component statuses) is shown as it is now, whatever was asked for.
-        if (answer.get("metadata") or {}).get("resourceVersion") != str(self.revision):
+        if get_in(answer, "metadata", "resourceVersion") != str(self.revision):
             raise status.bad_request(f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no past")
         return answer
 

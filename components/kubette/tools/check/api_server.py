@@ -10,6 +10,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import rest, transport
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import CONFIGMAPS, NAMESPACES
+from kubette.stdx.mappings import get_in
 from kubette.tools.check.servers import CALL_TIMEOUT_S, Answer, Changes, Expired, NoAnswer, Version
 
 LABEL = "app.kubernetes.io/managed-by"
@@ -107,4 +108,4 @@ def _object(key: str, value: str, **metadata: str) -> dict[str, Any]:
 
 
 def _version(found: dict[str, Any]) -> Version:
-    return Version((found.get("data") or {}).get("value", ""), int(found["metadata"]["resourceVersion"]))
+    return Version(get_in(found, "data", "value", default=""), int(found["metadata"]["resourceVersion"]))

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp :30080", to endpoints' "address:port"
 
@@ -53,7 +54,7 @@ def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> 
         name = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
         if spec.get("clusterIP") in (None, "", "None") or not _is_ours(service["metadata"].get("labels") or {}):
             continue
-        ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+        ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
         outside = [*(spec.get("externalIPs") or ()), *(each["ip"] for each in ingress if each.get("ip") and each.get("ipMode", "VIP") == "VIP")]
         for port in spec.get("ports") or ():
             endpoints = list(_endpoints(port, by_service.get(name, ())))

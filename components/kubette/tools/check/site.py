@@ -18,6 +18,7 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
 from kubette.machines import client, layout, namespaces, spec
+from kubette.stdx.mappings import get_in
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.doctor import machine_files, manifests
 
@@ -104,7 +105,7 @@ Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]  # gets th
 def at_switch(place: layout.Layout, work: Work) -> Iterator[Errand]:
     """`work` runs until it ends or the block is left, and is asked to end also when this process dies. Raises CommandError with its failure."""
     with client.Control(place) as control:
-        gateway = (control.status().get("gateway") or {}).get("pid")
+        gateway = get_in(control.status(), "gateway", "pid")
     if not gateway:
         raise CommandError(f'the gateway of cluster "{place.root.name}" is not running')
     ours, theirs = socket.socketpair()

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -49,11 +50,11 @@ class Manifest:
 
     @property
     def name(self) -> str:
-        return str(((self.document or {}).get("metadata") or {}).get("name") or "")
+        return str(get_in(self.document or {}, "metadata", "name") or "")
 
     @property
     def container(self) -> Object:
-        containers = ((self.document or {}).get("spec") or {}).get("containers") or [{}]
+        containers = get_in(self.document or {}, "spec", "containers") or [{}]
         return containers[0] if isinstance(containers, list) and isinstance(containers[0], dict) else {}
 
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
@@ -192,7 +193,7 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         namespace = labels["io.kubernetes.pod.namespace"]
         log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
         attempt = int(each["metadata"].get("attempt", 0))
-        stand_in = (each.get("annotations") or {}).get("kubette.dev/stand-in", "")
+        stand_in = get_in(each, "annotations", "kubette.dev/stand-in", default="")
         found.append(Container(name, pod, namespace, each["state"], attempt, tuple(map(_content, log)), stand_in))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(

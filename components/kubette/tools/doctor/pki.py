@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat,
 
 from kubette.component_base import private_keys
 from kubette.stdx import go_yaml
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Certificate
 
 _KUBECONFIG_ENDS = (".conf", ".kubeconfig", "/kubeconfig", "/.kube/config")
@@ -50,7 +51,7 @@ def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]
     try:
         document: Any = go_yaml.load(text)
         for entry in document.get("clusters") or []:
-            if data := (entry.get("cluster") or {}).get("certificate-authority-data"):
+            if data := get_in(entry, "cluster", "certificate-authority-data"):
                 found[f"{path} (certificate authority)"] = base64.b64decode(data).decode()
         for entry in document.get("users") or []:
             user = entry.get("user") or {}

@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Any
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')
@@ -23,13 +24,13 @@ def name(obj: Object) -> str:
 
 def in_namespace(obj: Object) -> str:
     """` -n NAMESPACE`, as it is typed; nothing for `default`."""
-    namespace = (obj.get("metadata") or {}).get("namespace", "")
+    namespace = get_in(obj, "metadata", "namespace", default="")
     return f" -n {namespace}" if namespace not in ("", "default") else ""
 
 
 def condition(obj: Object, kind: str) -> Object:
     """A condition of its status; empty when it has none of that type."""
-    return next((c for c in (obj.get("status") or {}).get("conditions") or [] if c.get("type") == kind), {})
+    return next((c for c in get_in(obj, "status", "conditions") or [] if c.get("type") == kind), {})
 
 
 def moment(text: Any) -> float:
@@ -41,7 +42,7 @@ def moment(text: Any) -> float:
 
 
 def age_s(obj: Object, now: float) -> float:
-    return now - moment((obj.get("metadata") or {}).get("creationTimestamp"))
+    return now - moment(get_in(obj, "metadata", "creationTimestamp"))
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from kubette.cluster.errors import CommandError
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import manifests
 from kubette.tools.doctor.facts import MANIFESTS, File
 from kubette.tools.snapshots.member import Member
@@ -47,7 +48,7 @@ def flags_of(command: Sequence[str]) -> dict[str, str]:
 def _on_machine(pod: Any, inside: str) -> str:
     """A folder of a pod's first container as a folder of its machine."""
     spec = (pod or {}).get("spec") or {}
-    paths = {volume.get("name"): (volume.get("hostPath") or {}).get("path", "") for volume in spec.get("volumes") or []}
+    paths = {volume.get("name"): get_in(volume, "hostPath", "path", default="") for volume in spec.get("volumes") or []}
     for mount in (spec.get("containers") or [{}])[0].get("volumeMounts") or []:
         if mount.get("mountPath", "").rstrip("/") == inside.rstrip("/"):
             return str(paths.get(mount.get("name")) or inside)

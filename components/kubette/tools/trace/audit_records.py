@@ -3,6 +3,7 @@
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 from kubette.component_base.flags import parse_duration
+from kubette.stdx.mappings import get_in
 
 LATENCY = "apiserver.latency.k8s.io/"
 DECISION = "authorization.k8s.io/decision"
@@ -21,7 +22,7 @@ def completed(event: Object) -> float:
 
 
 def took(event: Object, part: str) -> float:
-    text = (event.get("annotations") or {}).get(LATENCY + part)
+    text = get_in(event, "annotations", LATENCY + part)
     return parse_duration(text) if text else 0.0
 
 
@@ -31,7 +32,7 @@ def user(event: Object) -> str:
 
 def succeeded(event: Object) -> bool:
     return (
-        event["stage"] == COMPLETE and 200 <= int((event.get("responseStatus") or {}).get("code", 0)) < 300 and "dryRun=" not in event["requestURI"]
+        event["stage"] == COMPLETE and 200 <= int(get_in(event, "responseStatus", "code", default=0)) < 300 and "dryRun=" not in event["requestURI"]
     )
 
 
@@ -44,7 +45,7 @@ def unsaid_reason(who: Object) -> str:
 
 
 def credential(who: Object) -> str:
-    credential = next(iter((who.get("extra") or {}).get(CREDENTIAL) or ()), "")
+    credential = next(iter(get_in(who, "extra", CREDENTIAL) or ()), "")
     if credential.startswith("X509SHA256="):
         return f"client certificate of {who.get('username')}"
     if credential.startswith("JTI="):

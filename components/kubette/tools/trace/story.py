@@ -12,6 +12,7 @@ from typing import Any
 
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 from kubette.tools.trace import audit_records as audit
 
 NODE_PREFIX = "system:node:"
@@ -232,7 +233,7 @@ def _watch(records: Records, user: str, until: float) -> str:
         if event["verb"] == "watch"
         and event["stage"] == audit.STARTED
         and audit.user(event) == user
-        and (event.get("objectRef") or {}).get("resource") == "pods"
+        and get_in(event, "objectRef", "resource") == "pods"
         and audit.completed(event) <= until
     ]
     return f"its watch of pods, open since {timestamps.format_time(max(opened))}" if opened else "its watch of pods"
@@ -242,7 +243,7 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     pod = records.pod
     for event in _events(records, "FailedScheduling"):
         yield Step(event_time(event), "not scheduled", _reporter(event), str(event.get("message", "")))
-    if (made_with := _creating(written)) is not None and (made_with.value.get("spec") or {}).get("nodeName"):
+    if (made_with := _creating(written)) is not None and get_in(made_with.value, "spec", "nodeName"):
         return  # a static pod or a pod whose author named the node: there is nothing to schedule
     bindings = [
         event
@@ -256,8 +257,8 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     who = audit.user(binding)
     what = f"by {_watch(records, who, audit.received(binding))}; asks to bind it"
     yield Step(audit.received(binding), "noticed by the scheduler", who, what, {"auditID": binding["auditID"]})
-    bound = next((one for one in written if (one.value.get("spec") or {}).get("nodeName")), None)
-    node = (pod.get("spec") or {}).get("nodeName", "")
+    bound = next((one for one in written if get_in(one.value, "spec", "nodeName")), None)
+    node = get_in(pod, "spec", "nodeName", default="")
     yield Step(
         max(audit.received(binding), min(audit.completed(binding), seen)), "bound", who, f"to {node}: {_place(bound)}", _details(bound, node=node)
     )
@@ -265,11 +266,11 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
 
 def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> Iterator[Step]:
     pod = records.pod
-    node = (pod.get("spec") or {}).get("nodeName")
+    node = get_in(pod, "spec", "nodeName")
     if not node:
         return
     kubelet = NODE_PREFIX + node
-    events = [event for event in _events(records) if (event.get("reportingComponent") or (event.get("source") or {}).get("component")) == "kubelet"]
+    events = [event for event in _events(records) if (event.get("reportingComponent") or get_in(event, "source", "component")) == "kubelet"]
     patches = [
         event
         for event in records.audit
@@ -281,7 +282,7 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
     ]
     patches.sort(key=audit.received)
     first = min([*(event_time(event) for event in events), *(audit.received(event) for event in patches)], default=None)
-    acknowledged = (pod.get("status") or {}).get("startTime")
+    acknowledged = get_in(pod, "status", "startTime")
     if first is not None:
         since = f"; startTime {acknowledged}" if acknowledged else ""
         yield Step(first, "noticed by the kubelet", kubelet, f"by {_watch(records, kubelet, first)}{since}")
@@ -306,18 +307,18 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
 
 
 def _all_running(pod: Object) -> bool:
-    statuses = (pod.get("status") or {}).get("containerStatuses") or []
+    statuses = get_in(pod, "status", "containerStatuses") or []
     return bool(statuses) and all("running" in (one.get("state") or {}) or "terminated" in (one.get("state") or {}) for one in statuses)
 
 
 def _events(records: Records, *reasons: str) -> list[Object]:
     """The pod's own events, in order."""
-    mine = [event for event in records.events if (event.get("involvedObject") or {}).get("uid") == meta.uid(records.pod)]
+    mine = [event for event in records.events if get_in(event, "involvedObject", "uid") == meta.uid(records.pod)]
     return sorted((event for event in mine if not reasons or event["reason"] in reasons), key=event_time)
 
 
 def _reporter(event: Object) -> str:
-    return str(event.get("reportingComponent") or (event.get("source") or {}).get("component") or "")
+    return str(event.get("reportingComponent") or get_in(event, "source", "component") or "")
 
 
 def _message(event: Object) -> str:

@@ -7,6 +7,7 @@ import copy
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import finding
 from kubette.tools.doctor.conditions import pods as conditions
 from kubette.tools.doctor.facts import Facts
@@ -38,7 +39,7 @@ def warnings(events: list[Object]) -> list[Object]:
     for event in sorted(events, key=lambda each: each.get("lastTimestamp") or each.get("eventTime") or ""):
         if event.get("type") == "Warning":
             reason = event.get("reason", "")
-            count = event.get("count") or (event.get("series") or {}).get("count") or 1
+            count = event.get("count") or get_in(event, "series", "count") or 1
             lines[reason] = {"reason": reason, "message": event.get("message", ""), "count": count + lines.get(reason, {}).get("count", 0)}
     return list(lines.values())
 
@@ -52,7 +53,7 @@ def _as_waiting(pod: Object) -> Object:
     """The doctor knows a crash by the wait that follows it; the page is quicker than that."""
     pod = copy.deepcopy(pod)
     for container in _statuses(pod):
-        if ((container.get("state") or {}).get("terminated") or {}).get("exitCode"):
+        if get_in(container, "state", "terminated", "exitCode"):
             container["lastState"], container["state"] = container["state"], {"waiting": {"reason": "CrashLoopBackOff"}}
     return pod
 

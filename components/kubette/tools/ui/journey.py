@@ -15,6 +15,7 @@ import orjson
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx.clock_setting import UNSET, Setting
+from kubette.stdx.mappings import get_in
 from kubette.tools.trace import audit_records as audit
 from kubette.tools.trace import story
 
@@ -199,13 +200,13 @@ def _consequence(records: Records, machine: str, request: Object) -> Iterator[St
     stored = f"revision {revision}" if revision else ""
     does = f"{_DOES[request['verb']]} {_named(ref)}"
     if subresource == "binding":
-        node = (obj.get("spec") or {}).get("nodeName", "a node")
+        node = get_in(obj, "spec", "nodeName", default="a node")
         process = "kube-scheduler"
         yield Step(
             time, "scheduler", f"Binds {ref.name} to {node}", stored, process, records.leaders.get(process, ""), ref, _line(request), "scheduler"
         )
     elif user.startswith(story.NODE_PREFIX):
-        state = "Ready" if meta.is_condition_true(obj, "Ready") else (obj.get("status") or {}).get("phase", "its status")
+        state = "Ready" if meta.is_condition_true(obj, "Ready") else get_in(obj, "status", "phase", default="its status")
         title = f"Reports {ref.name}: {state}" if subresource == "status" else does.capitalize()
         yield Step(time, "kubelet", title, stored, "kubelet", user.removeprefix(story.NODE_PREFIX), ref, _line(request), "status")
     elif subresource != "status" and ref.resource != "endpoints":
@@ -237,7 +238,7 @@ def _of_events(records: Records, family: set[Ref]) -> Iterator[Step]:
             lane = "scheduler"
             process = "kube-scheduler"
             machine = records.leaders.get("kube-scheduler", "")
-        elif (event.get("source") or {}).get("component") == "kubelet":
+        elif get_in(event, "source", "component") == "kubelet":
             lane = "kubelet"
             process = "kubelet"
             machine = event["source"].get("host", "")
@@ -253,7 +254,7 @@ def _of_runtimes(records: Records, family: set[Ref]) -> Iterator[Step]:
         for (ref, _), (_, obj) in records.seen.items()
         if ref.resource == "pods"
         for kind in ("initContainerStatuses", "containerStatuses")
-        for status in (obj.get("status") or {}).get(kind) or ()
+        for status in get_in(obj, "status", kind) or ()
     }
     for name, (machine, unit) in records.units.items():
         namespace, _, pod = unit["Description"].removeprefix("cri sandbox ").partition("/")

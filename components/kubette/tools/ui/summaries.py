@@ -7,6 +7,7 @@ import orjson
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 Thing = dict[str, Any]
 
@@ -80,7 +81,7 @@ def _node(node: Object, spec: Object, status: Object) -> Thing:
         "cordoned": bool(spec.get("unschedulable")),
         "pool": meta.labels(node).get(POOL_LABEL, ""),
         "taints": [f"{taint['key']}:{taint['effect']}" for taint in spec.get("taints") or ()],
-        "version": (status.get("nodeInfo") or {}).get("kubeletVersion", ""),
+        "version": get_in(status, "nodeInfo", "kubeletVersion", default=""),
     }
 
 
@@ -89,7 +90,7 @@ def _workload(obj: Object, spec: Object, status: Object) -> Thing:
     return {
         "wanted": spec.get("replicas", status.get("desiredNumberScheduled", 0)),
         "ready": status.get("readyReplicas", status.get("numberReady", 0)),
-        "images": [each.get("image", "") for each in (template.get("spec") or {}).get("containers") or ()],
+        "images": [each.get("image", "") for each in get_in(template, "spec", "containers") or ()],
         "template": zlib.crc32(orjson.dumps(template, option=orjson.OPT_SORT_KEYS)),
     }
 

@@ -12,6 +12,7 @@ from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.pod_security.policy import BASELINE, PRIVILEGED, RESTRICTED, Standard
+from kubette.stdx.mappings import get_in
 
 
 class Violation(NamedTuple):
@@ -74,7 +75,7 @@ def _contexts(spec: Object) -> Iterator[Object]:
 
 
 def _is_windows(spec: Object) -> bool:
-    return (spec.get("os") or {}).get("name") == "windows"
+    return bool(get_in(spec, "os", "name") == "windows")
 
 
 def _has_own_users(spec: Object) -> bool:
@@ -109,7 +110,7 @@ _CAPABILITIES = frozenset(
 
 def _added(container: Object, allowed: frozenset[str]) -> set[str]:
     """The capabilities a container adds beyond those that are allowed."""
-    return set((_context(container).get("capabilities") or {}).get("add") or ()) - allowed
+    return set(get_in(_context(container), "capabilities", "add") or ()) - allowed
 
 
 def _adding(spec: Object, allowed: frozenset[str]) -> str:
@@ -150,7 +151,7 @@ def _hosts(container: Object) -> set[str]:
     hooks = container.get("lifecycle") or {}
     handlers = [container.get(probe) for probe in ("livenessProbe", "readinessProbe", "startupProbe")]
     handlers += [hooks.get(hook) for hook in ("postStart", "preStop")]
-    found = {((handler or {}).get(way) or {}).get("host") or "" for handler in handlers for way in ("httpGet", "tcpSocket")}
+    found = {get_in(handler or {}, way, "host") or "" for handler in handlers for way in ("httpGet", "tcpSocket")}
     return found - {""}
 
 
@@ -284,7 +285,7 @@ def _sysctls(minor: int) -> Check:
 
 
 def _windows_host_process(metadata: Object, spec: Object) -> Violation | None:
-    setters = _setters(spec, lambda context: bool((context.get("windowsOptions") or {}).get("hostProcess")))
+    setters = _setters(spec, lambda context: bool(get_in(context, "windowsOptions", "hostProcess")))
     return Violation("hostProcess", f"{' and '.join(setters)} must not set securityContext.windowsOptions.hostProcess=true") if setters else None
 
 
@@ -298,7 +299,7 @@ def _privilege_escalation(metadata: Object, spec: Object) -> Violation | None:
 
 
 def _drops_all(container: Object) -> bool:
-    return "ALL" in ((_context(container).get("capabilities") or {}).get("drop") or ())
+    return "ALL" in (get_in(_context(container), "capabilities", "drop") or ())
 
 
 def _unrestricted_capabilities(metadata: Object, spec: Object) -> Violation | None:

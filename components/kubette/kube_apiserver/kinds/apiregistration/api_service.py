@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -23,7 +24,7 @@ class APIServiceStrategy(Strategy):
     printer_columns = cells.columns("Name", "Service", "Available", "Age")
 
     def default(self, obj: Object) -> None:
-        service = (obj.get("spec") or {}).get("service")
+        service = get_in(obj, "spec", "service")
         if service is not None:
             service.setdefault("port", 443)
 

@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 
 class Availability(NamedTuple):
@@ -21,7 +22,7 @@ def status_of(api_service: Object, found: Availability, now: str) -> Object:
     before = meta.condition(api_service, "Available") or {}
     said = str(found.is_available)
     since = before.get("lastTransitionTime", now) if before.get("status") == said else now
-    others = [one for one in (api_service.get("status") or {}).get("conditions") or () if one is not before]
+    others = [one for one in get_in(api_service, "status", "conditions") or () if one is not before]
     return {
         "conditions": [{"type": "Available", "status": said, "lastTransitionTime": since, "reason": found.reason, "message": found.message}, *others]
     }

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -50,7 +51,7 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         if subresource == "status":
             return
         generation = int(meta.annotations(old).get(_TEMPLATE_GENERATION) or 0)
-        if (obj.get("spec") or {}).get("template") != (old.get("spec") or {}).get("template"):
+        if get_in(obj, "spec", "template") != get_in(old, "spec", "template"):
             generation += 1
         if generation:
             meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
@@ -76,7 +77,7 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         fields = ("desiredNumberScheduled", "currentNumberScheduled", "numberReady", "updatedNumberScheduled", "numberAvailable")
-        node_selector = cells.labels((cells.template(obj).get("spec") or {}).get("nodeSelector"))
+        node_selector = cells.labels(get_in(cells.template(obj), "spec", "nodeSelector"))
         counts = [cells.status(obj).get(field) or 0 for field in fields]
         return [
             cells.name(obj),

@@ -7,6 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -30,7 +31,7 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
         spec.setdefault("replicas", 1)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
-        return super().selectable_fields(obj) | {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
+        return super().selectable_fields(obj) | {"status.replicas": str(get_in(obj, "status", "replicas") or 0)}
 
     def validate_spec(self, obj: Object) -> Errors:
         spec = Field(obj)["spec"]

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -135,7 +136,7 @@ def _pods_template(spec: Object) -> Object:
     """The template as the pods will have it: each claim template is a volume, before the template's own, and hides one of its name."""
     template: Object = spec.get("template") or {}
     pod: Object = {name: value for name, value in (template.get("spec") or {}).items() if name not in ("hostname", "subdomain")}
-    claims = dict.fromkeys((claim.get("metadata") or {}).get("name") or "" for claim in spec.get("volumeClaimTemplates") or [])
+    claims = dict.fromkeys(get_in(claim, "metadata", "name") or "" for claim in spec.get("volumeClaimTemplates") or [])
     if claims:
         own = [volume for volume in pod.get("volumes") or [] if volume.get("name") not in claims]
         pod["volumes"] = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims] + own
@@ -143,7 +144,7 @@ def _pods_template(spec: Object) -> Object:
 
 
 def _rolling_update(obj: Object) -> Object:
-    found: Object = ((obj.get("spec") or {}).get("updateStrategy") or {}).get("rollingUpdate") or {}
+    found: Object = get_in(obj, "spec", "updateStrategy", "rollingUpdate") or {}
     return found
 
 

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared.rules import counts
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -27,7 +28,7 @@ _SOURCES = {"ContainerResource": "containerResource", "External": "external", "O
 
 
 def _directions(obj: Object) -> list[Object]:
-    behavior = (obj.get("spec") or {}).get("behavior") or {}
+    behavior = get_in(obj, "spec", "behavior") or {}
     return [behavior.get(name) or {} for name, _ in _DIRECTIONS]
 
 
@@ -226,7 +227,7 @@ def _metric_cell(metric: dict[str, Any], current: dict[str, Any]) -> str:
     field = str(metric.get("type") or "")
     field = field[:1].lower() + field[1:]
     source = metric.get(field) or {}
-    seen = (current.get(field) or {}).get("current") or {}
+    seen = get_in(current, field, "current") or {}
     target = source.get("target") or {}
     match field:
         case "resource" | "containerResource":

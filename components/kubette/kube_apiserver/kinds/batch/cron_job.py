@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, 
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -44,7 +45,7 @@ class CronJobStrategy(Strategy):
 
     def prepare_for_update(self, obj: Object, old: Object, subresource: str = "", context: Context | None = None) -> None:
         if context is not None and not subresource:
-            before = (old.get("spec") or {}).get("jobTemplate") or {}
+            before = get_in(old, "spec", "jobTemplate") or {}
             feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features)
             feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor)
         super().prepare_for_update(obj, old, subresource, context)
@@ -80,7 +81,7 @@ class CronJobStrategy(Strategy):
         spec = cells.spec(obj)
         status = cells.status(obj)
         last = status.get("lastScheduleTime")
-        job_spec = (spec.get("jobTemplate") or {}).get("spec") or {}
+        job_spec = get_in(spec, "jobTemplate", "spec") or {}
         return [
             cells.name(obj),
             spec.get("schedule") or "",

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -38,7 +39,7 @@ _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 
 
 def default_failure_policy(spec: Object) -> None:
-    for rule in (spec.get("podFailurePolicy") or {}).get("rules") or []:
+    for rule in get_in(spec, "podFailurePolicy", "rules") or []:
         for condition in rule.get("onPodConditions") or []:
             condition["status"] = condition.get("status") or "True"
 
@@ -64,7 +65,7 @@ class JobStrategy(Strategy):
         spec.setdefault("manualSelector", False)
         spec.setdefault("podReplacementPolicy", "Failed" if spec.get("podFailurePolicy") is not None else "TerminatingOrFailed")
         default_failure_policy(spec)
-        labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
+        labels = get_in(spec, "template", "metadata", "labels")
         if labels and not meta.labels(obj):
             # One map, as upstream: what the template is given later, the job has too.
             meta.metadata(obj)["labels"] = labels
@@ -134,7 +135,7 @@ class JobStrategy(Strategy):
         return job_status.validate(obj, old, self.minor)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
-        return super().selectable_fields(obj) | {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)}
+        return super().selectable_fields(obj) | {"status.successful": str(get_in(obj, "status", "succeeded") or 0)}
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
@@ -216,7 +217,7 @@ def job_spec(spec: Object, path: str) -> Errors:
 def _template(spec: Object, path: str) -> Errors:
     template = spec.get("template") or {}
     errors = pod_validation.pod_template(template, path)
-    policy = (template.get("spec") or {}).get("restartPolicy")
+    policy = get_in(template, "spec", "restartPolicy")
     where = child(child(path, "spec"), "restartPolicy")
     # The defaulted Always means that nothing was said: jobs have no default, and upstream says so.
     if policy in ("", "Always", None):
@@ -290,7 +291,7 @@ def _failure_policy(spec: Object, path: str) -> Errors:
     rules = spec["podFailurePolicy"].get("rules") or []
     where = child(path, "rules")
     errors = [field_errors.too_many(where, len(rules), _RULES_MAX)] if len(rules) > _RULES_MAX else []
-    pod = (spec.get("template") or {}).get("spec") or {}
+    pod = get_in(spec, "template", "spec") or {}
     containers = {one.get("name") for one in [*(pod.get("containers") or []), *(pod.get("initContainers") or [])]}
     for index, rule in enumerate(rules):
         errors += _failure_rule(spec, rule, child(where, index), containers)

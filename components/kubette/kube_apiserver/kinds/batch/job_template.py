@@ -6,13 +6,14 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
+from kubette.stdx.mappings import get_in
 
 # MutablePodResourcesForSuspendedJobs and MutableSchedulingDirectivesForSuspendedJobs are on.
 _MUTABLE_RESOURCES_SINCE_MINOR = 36
 
 
 def validate_change(template: Field, old_job: Object, minor: int) -> list[FieldError]:
-    old = (old_job.get("spec") or {}).get("template") or {}
+    old = get_in(old_job, "spec", "template") or {}
     # What may change is put back in a copy, so any difference that remains is forbidden.
     new = copy(template.value or {})
     is_mutable = _is_mutable(old_job, minor)
@@ -28,7 +29,7 @@ def validate_change(template: Field, old_job: Object, minor: int) -> list[FieldE
 
 
 def _is_mutable(job: Object, minor: int) -> bool:
-    if not (job.get("spec") or {}).get("suspend"):
+    if not get_in(job, "spec", "suspend"):
         return False
     status = job.get("status") or {}
     never_started = not status.get("startTime")

@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -36,11 +37,11 @@ class EventStrategy(Strategy):
     printer_columns = cells.columns("Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count*", "Name*")
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
-        source = (obj.get("source") or {}).get("component") or obj.get("reportingComponent") or ""
+        source = get_in(obj, "source", "component") or obj.get("reportingComponent") or ""
         return super().selectable_fields(obj) | {"source": str(source)}
 
     def validate_spec(self, obj: Object) -> Errors:
-        involved = (obj.get("involvedObject") or {}).get("namespace") or ""
+        involved = get_in(obj, "involvedObject", "namespace") or ""
         namespace = meta.namespace(obj)
         errors: Errors = []
         is_new = bool(obj.get("eventTime"))

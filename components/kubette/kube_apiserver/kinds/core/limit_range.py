@@ -9,6 +9,7 @@ from kubette.apimachinery.quantity import Quantity
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -29,7 +30,7 @@ class LimitRangeStrategy(Strategy):
     allow_create_on_update = True
 
     def default(self, obj: Object) -> None:
-        for item in (obj.get("spec") or {}).get("limits") or []:
+        for item in get_in(obj, "spec", "limits") or []:
             if item.get("type") != "Container":
                 continue
             default = item.setdefault("default", {})

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -115,7 +116,7 @@ class NodeStrategy(Strategy):
         return status.check(_RESOURCES) + status["addresses"].check(_addresses)
 
     def selectable_fields(self, obj: Object) -> dict[str, str]:
-        return super().selectable_fields(obj) | {"spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"}
+        return super().selectable_fields(obj) | {"spec.unschedulable": "true" if get_in(obj, "spec", "unschedulable") else "false"}
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         status = cells.status(obj)
@@ -127,7 +128,7 @@ class NodeStrategy(Strategy):
         if cells.spec(obj).get("unschedulable"):
             states.append("SchedulingDisabled")
         roles = set()
-        for key, value in ((obj.get("metadata") or {}).get("labels") or {}).items():
+        for key, value in (get_in(obj, "metadata", "labels") or {}).items():
             if key.startswith("node-role.kubernetes.io/") and key.removeprefix("node-role.kubernetes.io/"):
                 roles.add(key.removeprefix("node-role.kubernetes.io/"))
             elif key == "kubernetes.io/role" and value:

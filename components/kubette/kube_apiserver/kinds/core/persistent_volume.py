@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_mod
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, scheduling_validation, volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -98,7 +99,7 @@ class PersistentVolumeStrategy(Strategy):
         claim = spec.get("claimRef")
         return [
             cells.name(obj),
-            (spec.get("capacity") or {}).get("storage") or "0",
+            get_in(spec, "capacity", "storage") or "0",
             cells.access_modes(spec.get("accessModes")),
             spec.get("persistentVolumeReclaimPolicy") or "",
             cells.volume_phase(obj),

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -43,7 +44,7 @@ def claim_spec(spec: Object, path: str) -> Errors:
     errors = access_modes(spec.get("accessModes"), child(path, "accessModes"))
     errors += object_meta.label_selector(spec.get("selector"), child(path, "selector"))
     # Upstream leaves `requests` out of the path.
-    storage = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
+    storage = get_in(spec, "resources", "requests", "storage")
     where = field_errors.key(child(path, "resources"), "storage")
     if storage is None:
         errors.append(field_errors.required(where))
@@ -97,11 +98,11 @@ def _normalize_sources(spec: Object) -> None:
 
 
 def _requested(claim: Object) -> quantity.Quantity:
-    return quantity.parse((((claim.get("spec") or {}).get("resources") or {}).get("requests") or {}).get("storage") or "0")
+    return quantity.parse(get_in(claim, "spec", "resources", "requests", "storage") or "0")
 
 
 def _capacity(claim: Object) -> str:
-    return str(((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0")
+    return str(get_in(claim, "status", "capacity", "storage") or "0")
 
 
 def _attributes_class_stays(wanted: Field, old: Field) -> Errors:
@@ -173,7 +174,7 @@ class PersistentVolumeClaimStrategy(Strategy):
     def validate_transition(self, obj: Object, old: Object) -> Errors:
         new = copy(obj.get("spec") or {})
         former = copy(old.get("spec") or {})
-        if (old.get("status") or {}).get("phase") == "Bound":
+        if get_in(old, "status", "phase") == "Bound":
             # The volume may be resized, and changed in what its driver calls a class.
             for spec in (new, former):
                 (spec.get("resources") or {}).pop("requests", None)
@@ -219,7 +220,7 @@ class PersistentVolumeClaimStrategy(Strategy):
             cells.name(obj),
             cells.volume_phase(obj),
             spec.get("volumeName") or "",
-            ((status.get("capacity") or {}).get("storage") or "0") if bound else "",
+            (get_in(status, "capacity", "storage") or "0") if bound else "",
             cells.access_modes(status.get("accessModes")) if bound else "",
             cells.storage_class_name(obj),
             spec.get("volumeAttributesClassName") or "<unset>",

@@ -22,6 +22,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+from kubette.stdx.mappings import get_in
 
 # Since this release `metadata.generation` of pods counts.
 _GENERATION_SINCE_MINOR = 33
@@ -69,7 +70,7 @@ class PodStrategy(Strategy):
         if context.minor >= _GENERATION_SINCE_MINOR:
             meta.metadata(obj)["generation"] = 1
         _mend_grace_period(obj["spec"])
-        gates = (obj.get("spec") or {}).get("schedulingGates")
+        gates = get_in(obj, "spec", "schedulingGates")
         if gates:
             obj["status"]["conditions"] = [
                 {
@@ -96,7 +97,7 @@ class PodStrategy(Strategy):
             meta.metadata(obj)["generation"] = generation + changed
         if subresource == "ephemeralcontainers":
             # Only the list of ephemeral containers is taken from the request.
-            added = (obj.get("spec") or {}).get("ephemeralContainers")
+            added = get_in(obj, "spec", "ephemeralContainers")
             obj["spec"] = copy(old.get("spec") or {})
             if added:
                 obj["spec"]["ephemeralContainers"] = added
@@ -112,7 +113,7 @@ class PodStrategy(Strategy):
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
         pod_status.keep_observed_generations(obj.get("status") or {}, old.get("status") or {})
-        quality = (old.get("status") or {}).get("qosClass")
+        quality = get_in(old, "status", "qosClass")
         if quality:
             obj.setdefault("status", {}).setdefault("qosClass", quality)
 
@@ -194,7 +195,7 @@ class PodStrategy(Strategy):
     def selectable_fields(self, obj: Object) -> dict[str, str]:
         fields = super().selectable_fields(obj)
         fields["spec.hostNetwork"] = fields["spec.hostNetwork"] or "false"
-        fields["status.podIP"] = str(((obj.get("status") or {}).get("podIPs") or [{}])[0].get("ip") or fields["status.podIP"])
+        fields["status.podIP"] = str((get_in(obj, "status", "podIPs") or [{}])[0].get("ip") or fields["status.podIP"])
         fields["status.podIPs"] = ""  # a legal name upstream, which no pod has a value for
         return fields
 

@@ -7,6 +7,7 @@ from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
+from kubette.stdx.mappings import get_in
 
 _RESIZABLE = ("cpu", "memory")
 _SIDES = ("requests", "limits")
@@ -39,7 +40,7 @@ def validate(pod: Object, old: Object, minor: int) -> Errors:
     nowhere = Field(pod).entry("")
     if "kubernetes.io/config.mirror" in meta.annotations(old):
         return nowhere.forbidden("static pods cannot be resized")
-    if (old["spec"].get("os") or {}).get("name") == "windows":
+    if get_in(old["spec"], "os", "name") == "windows":
         return nowhere.forbidden("windows pods cannot be resized")
     spec = Field(pod)["spec"]
     errors: Errors = []

@@ -6,6 +6,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -109,7 +110,7 @@ def _ended_for_good(spec: Object, listed_in: str, statuses: list[Object], before
     """A container that will not be started again stays terminated."""
     errors: Errors = []
     for index, one in enumerate(before):
-        end = (one.get("state") or {}).get("terminated")
+        end = get_in(one, "state", "terminated")
         if end is None or _may_restart(spec, listed_in, one.get("name"), end.get("exitCode", 0)):
             continue
         if any(new.get("name") == one.get("name") and "terminated" not in (new.get("state") or {}) for new in statuses):

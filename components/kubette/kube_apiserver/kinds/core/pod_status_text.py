@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 
 _TERMINAL_WHILE_DELETED_SINCE_MINOR = 31
 _FAILURE_OUTRANKS_COMPLETION_SINCE_MINOR = 35
@@ -101,7 +102,7 @@ def _terminated_text(terminated: dict[str, Any]) -> str:
 
 
 def _last_finished(container: dict[str, Any]) -> float:
-    finished = ((container.get("lastState") or {}).get("terminated") or {}).get("finishedAt")
+    finished = get_in(container, "lastState", "terminated", "finishedAt")
     try:
         return timestamps.parse_time(finished) if finished else 0.0
     except ValueError:

@@ -8,6 +8,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_defaults, pod_validation, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 
 class PodTemplateStrategy(Strategy):
@@ -45,4 +46,4 @@ class PodTemplateStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         template = obj.get("template") or {}
-        return [cells.name(obj), *cells.containers(template), cells.labels((template.get("metadata") or {}).get("labels"))]
+        return [cells.name(obj), *cells.containers(template), cells.labels(get_in(template, "metadata", "labels"))]

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.apps.replica_set import ReplicaSetStrategy
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -25,7 +26,7 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         spec = workload.spec_of(obj)
         if spec.get("template") is not None:
             pod_defaults.default_pod_spec(spec["template"].setdefault("spec", {}))
-        labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
+        labels = get_in(spec, "template", "metadata", "labels")
         if labels:
             if not spec.get("selector"):
                 spec["selector"] = dict(labels)

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validat
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -41,7 +42,7 @@ class ResourceQuotaStrategy(Strategy):
     printer_columns = cells.columns("Name", "Request", "Limit", "Age")
 
     def default(self, obj: Object) -> None:
-        pod_defaults.round_up((obj.get("spec") or {}).get("hard"))
+        pod_defaults.round_up(get_in(obj, "spec", "hard"))
         for name in ("hard", "used"):
             pod_defaults.round_up(cells.status(obj).get(name))
 

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -51,7 +52,7 @@ class ServiceStrategy(Strategy):
             spec["internalTrafficPolicy"] = "Cluster"
         if spec["type"] == "LoadBalancer":
             spec.setdefault("allocateLoadBalancerNodePorts", True)
-            ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress")
+            ingress = get_in(obj, "status", "loadBalancer", "ingress")
             for one in ingress or []:
                 if one.get("ip"):
                     one.setdefault("ipMode", "VIP")

@@ -9,6 +9,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -49,7 +50,7 @@ class FlowSchemaStrategy(Strategy):
         spec = cells.spec(obj)
         method = spec.get("distinguisherMethod") or {}
         dangling = meta.condition(obj, "Dangling")
-        level = (spec.get("priorityLevelConfiguration") or {}).get("name") or ""
+        level = get_in(spec, "priorityLevelConfiguration", "name") or ""
         missing = "?" if dangling is None else str(dangling.get("status"))
         return [cells.name(obj), level, spec.get("matchingPrecedence") or 0, method.get("type") or "<none>", cells.age(obj, now), missing]
 

@@ -9,6 +9,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 # The queues that a request may go to are dealt like cards, out of a number of 60 bits.
@@ -26,7 +27,7 @@ class PriorityLevelConfigurationStrategy(Strategy):
         if spec.get("limited") is not None:
             spec["limited"].setdefault("nominalConcurrencyShares", 30)
             spec["limited"].setdefault("lendablePercent", 0)
-            queuing = (spec["limited"].get("limitResponse") or {}).get("queuing")
+            queuing = get_in(spec["limited"], "limitResponse", "queuing")
             if queuing is not None:
                 for name, value in (("queues", 64), ("handSize", 8), ("queueLengthLimit", 50)):
                     queuing[name] = queuing.get(name) or value
@@ -55,7 +56,7 @@ class PriorityLevelConfigurationStrategy(Strategy):
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
         limited = spec.get("limited") or {}
-        queuing = (limited.get("limitResponse") or {}).get("queuing") or {}
+        queuing = get_in(limited, "limitResponse", "queuing") or {}
         numbers = [limited.get("nominalConcurrencyShares"), *(queuing.get(field) for field in ("queues", "handSize", "queueLengthLimit"))]
         return [cells.name(obj), spec.get("type") or "", *("<none>" if number is None else number for number in numbers), cells.age(obj, now)]
 

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 _CLASS_ANNOTATION = "kubernetes.io/ingress.class"
@@ -21,7 +22,7 @@ class IngressStrategy(Strategy):
     printer_columns = cells.columns("Name", "Class", "Hosts", "Address", "Ports", "Age")
 
     def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if old is not None or _CLASS_ANNOTATION not in meta.annotations(obj) or (obj.get("spec") or {}).get("ingressClassName") is not None:
+        if old is not None or _CLASS_ANNOTATION not in meta.annotations(obj) or get_in(obj, "spec", "ingressClassName") is not None:
             return []
         return [f"annotation \"{_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 

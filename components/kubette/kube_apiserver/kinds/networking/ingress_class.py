@@ -9,6 +9,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 _CONTROLLER_LENGTH_MAX = 250
@@ -20,7 +21,7 @@ class IngressClassStrategy(Strategy):
     printer_columns = cells.columns("Name", "Controller", "Parameters", "Age")
 
     def default(self, obj: Object) -> None:
-        parameters = (obj.get("spec") or {}).get("parameters")
+        parameters = get_in(obj, "spec", "parameters")
         if parameters is not None:
             parameters.setdefault("scope", "Cluster")
 

@@ -9,6 +9,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation, scheduling_validation
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -19,7 +20,7 @@ class RuntimeClassStrategy(Strategy):
     printer_columns = cells.columns("Name", "Handler", "Age")
 
     def default(self, obj: Object) -> None:
-        pod_defaults.round_up((obj.get("overhead") or {}).get("podFixed"))
+        pod_defaults.round_up(get_in(obj, "overhead", "podFixed"))
 
     def validate_spec(self, obj: Object) -> Errors:
         runtime = Field(obj)

@@ -4,6 +4,7 @@ from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child, key
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -19,9 +20,9 @@ def copy_to_fields(annotations: dict[str, str], spec: Object) -> None:
         return
     for _, container in _containers(spec, ""):
         profile = _profile(annotations.get(_PREFIX + str(container.get("name")), ""))
-        if profile is None or (container.get("securityContext") or {}).get("appArmorProfile") is not None:
+        if profile is None or get_in(container, "securityContext", "appArmorProfile") is not None:
             continue
-        if profile != (spec.get("securityContext") or {}).get("appArmorProfile"):
+        if profile != get_in(spec, "securityContext", "appArmorProfile"):
             container["securityContext"] = (container.get("securityContext") or {}) | {"appArmorProfile": profile}
 
 
@@ -46,12 +47,12 @@ def validate(annotations: dict[str, str], spec: Object, annotations_path: str, s
 
 
 def _contradictions(found: dict[str, str], spec: Object, containers: list[tuple[str, Object]]) -> Errors:
-    of_pod = (spec.get("securityContext") or {}).get("appArmorProfile")
+    of_pod = get_in(spec, "securityContext", "appArmorProfile")
     errors: Errors = []
     for path, container in containers:
         text = found.get(_PREFIX + str(container.get("name")))
         where = child(path, "securityContext.appArmorProfile")
-        profile = (container.get("securityContext") or {}).get("appArmorProfile") or of_pod
+        profile = get_in(container, "securityContext", "appArmorProfile") or of_pod
         if profile is None or text is None:
             continue
         written = _profile(text) or {"type": "Localhost" if text.startswith(_LOCAL) else ""}
@@ -74,4 +75,4 @@ def _containers(spec: Object, path: str) -> list[tuple[str, Object]]:
 
 
 def _is_for_windows(spec: Object) -> bool:
-    return (spec.get("os") or {}).get("name") == "windows"
+    return bool(get_in(spec, "os", "name") == "windows")

@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -252,7 +253,7 @@ def ephemeral_containers(pod: Object, old: Object) -> Errors:
     volumes, _ = volume_validation.volumes(spec["volumes"].value or [], spec["volumes"].path)
     errors = [error for error in containers(spec.value, volumes, spec.path) if error.field.startswith(listed.path)]
     new = {one["name"].value: one.value for one in listed}
-    for container in (old.get("spec") or {}).get("ephemeralContainers") or []:
+    for container in get_in(old, "spec", "ephemeralContainers") or []:
         found = new.get(container.get("name"))
         if found is None:
             text = f'existing ephemeral containers "{container.get("name")}" may not be removed\n'
@@ -275,7 +276,7 @@ def _life(container: Object, path: str, spec: Object) -> Errors:
         if lifecycle.get(hook) is not None:
             errors += _handler(lifecycle[hook], child(path, f"lifecycle.{hook}"), grace)
     if lifecycle.get("stopSignal") is not None:
-        errors += _stop_signal(lifecycle["stopSignal"], (spec.get("os") or {}).get("name"), child(path, "lifecycle.stopSignal"))
+        errors += _stop_signal(lifecycle["stopSignal"], get_in(spec, "os", "name"), child(path, "lifecycle.stopSignal"))
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
         probe = container.get(name)
         where = child(path, name)

@@ -11,6 +11,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx.mappings import get_in
 
 Places = Iterator[tuple[Object, str]]
 
@@ -95,7 +96,7 @@ def _file_variables(spec: Object) -> Places:
 def _projected(name: str) -> Callable[[Object], Places]:
     def places(spec: Object) -> Places:
         for volume in spec.get("volumes") or []:
-            yield from ((source, name) for source in (volume.get("projected") or {}).get("sources") or [])
+            yield from ((source, name) for source in get_in(volume, "projected", "sources") or [])
 
     return places
 

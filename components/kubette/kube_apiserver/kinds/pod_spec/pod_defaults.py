@@ -5,6 +5,7 @@ from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
+from kubette.stdx.mappings import get_in
 
 _IMAGE_NAME_LENGTH_MAX = 255
 DEFAULT_MODE = 0o644
@@ -93,10 +94,10 @@ def default_container(container: Object, host_network: bool = False) -> None:
         if host_network and not port.get("hostPort"):
             port["hostPort"] = port.get("containerPort")
     for variable in container.get("env") or []:
-        reference = (variable.get("valueFrom") or {}).get("fieldRef")
+        reference = get_in(variable, "valueFrom", "fieldRef")
         if reference is not None:
             reference.setdefault("apiVersion", "v1")
-        _default_divisor((variable.get("valueFrom") or {}).get("resourceFieldRef"))
+        _default_divisor(get_in(variable, "valueFrom", "resourceFieldRef"))
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
         probe = container.get(name)
         if probe is not None:
@@ -143,13 +144,13 @@ def default_volume(volume: Object) -> None:
     if not any(value is not None for name, value in volume.items() if name != "name"):
         volume["emptyDir"] = {}
     default_volume_source(volume)
-    _default_field_refs((volume.get("downwardAPI") or {}).get("items") or [])
-    for source in (volume.get("projected") or {}).get("sources") or []:
+    _default_field_refs(get_in(volume, "downwardAPI", "items") or [])
+    for source in get_in(volume, "projected", "sources") or []:
         token = source.get("serviceAccountToken")
         if token is not None:
             token.setdefault("expirationSeconds", TOKEN_EXPIRATION_S)
-        _default_field_refs((source.get("downwardAPI") or {}).get("items") or [])
-    template = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
+        _default_field_refs(get_in(source, "downwardAPI", "items") or [])
+    template = get_in(volume, "ephemeral", "volumeClaimTemplate")
     if template is not None:
         persistent_volume_claim.default_spec(template.setdefault("spec", {}))
     image = volume.get("image")

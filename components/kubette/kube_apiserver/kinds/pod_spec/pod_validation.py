@@ -13,6 +13,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     volume_validation,
 )
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -26,7 +27,7 @@ def pod_template(template: Object, path: str) -> Errors:
     metadata = template.get("metadata") or {}
     errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
     errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
-    if (template.get("spec") or {}).get("ephemeralContainers"):
+    if get_in(template, "spec", "ephemeralContainers"):
         errors.append(field_errors.forbidden(child(child(path, "spec"), "ephemeralContainers"), "ephemeral containers not allowed in pod template"))
     errors += pod_spec(template.get("spec") or {}, child(path, "spec"))
     return errors + app_armor.validate(metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec"))
@@ -131,7 +132,7 @@ def _system(spec: Object, path: str) -> Errors:
         return [field_errors.required(child(path, "os.name"))]
     if name not in ("linux", "windows"):
         return [field_errors.not_supported(child(path, "os"), name, ("linux", "windows"))]
-    if name == "linux" and (spec.get("securityContext") or {}).get("windowsOptions") is not None:
+    if name == "linux" and get_in(spec, "securityContext", "windowsOptions") is not None:
         return [field_errors.forbidden(child(path, "securityContext.windowsOptions"), "windows options cannot be set for a linux pod")]
     return []
 

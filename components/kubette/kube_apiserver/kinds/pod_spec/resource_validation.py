@@ -6,6 +6,7 @@ from kubette.apimachinery import field_errors, names, quantity
 from kubette.apimachinery.field_errors import FieldError, child, key
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -44,14 +45,14 @@ def _consistency(spec: Object, resources: Object, path: str) -> Errors:
     limits = resources.get("limits") or {}
     sums: dict[str, quantity.Quantity] = {}
     for container in spec.get("containers") or []:
-        for name, amount in ((container.get("resources") or {}).get("requests") or {}).items():
+        for name, amount in (get_in(container, "resources", "requests") or {}).items():
             sums[name] = sums[name] + quantity.parse(amount) if name in sums else quantity.parse(amount)
     for name, total in sums.items():
         if name in requests and total > quantity.parse(requests[name]):
             text = f"must be greater than or equal to aggregate container requests of {total}"
             errors.append(field_errors.invalid(key(child(path, "requests"), name), requests[name], text))
     for index, container in enumerate(spec.get("containers") or []):
-        for name, amount in ((container.get("resources") or {}).get("limits") or {}).items():
+        for name, amount in (get_in(container, "resources", "limits") or {}).items():
             if name in limits and quantity.parse(amount) > quantity.parse(limits[name]):
                 where = f"{child(child(path, 'containers'), index)}[{name}].limits"
                 errors.append(field_errors.invalid(where, amount, f"must be less than or equal to pod limits of {limits[name]}"))

@@ -7,6 +7,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -55,7 +56,7 @@ def container_context(context: Object, path: str, *, host_users: bool = True) ->
     if context.get("allowPrivilegeEscalation") is False:
         if context.get("privileged"):
             errors.append(field_errors.invalid(path, context, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"))
-        added = (context.get("capabilities") or {}).get("add") or []
+        added = get_in(context, "capabilities", "add") or []
         if "CAP_SYS_ADMIN" in added:
             text = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
             errors.append(field_errors.invalid(path, context, text))

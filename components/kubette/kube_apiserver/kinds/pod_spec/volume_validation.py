@@ -4,6 +4,7 @@ from kubette.apimachinery import field_errors, names
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -27,7 +28,7 @@ def volumes(found: list[Object], path: str, pod_name: str = "") -> tuple[dict[st
             wrong.append(field_errors.duplicate(child(where, "name"), name))
         if not wrong:
             known[name] = volume
-        claim = (volume.get("persistentVolumeClaim") or {}).get("claimName")
+        claim = get_in(volume, "persistentVolumeClaim", "claimName")
         if claim and claim in made:
             text = "must not reference a PVC that gets created for an ephemeral volume"
             wrong.append(field_errors.invalid(child(where, "persistentVolumeClaim.claimName"), claim, text))
@@ -77,7 +78,7 @@ def _mount_options(mount: Object, container: Object, where: str, list_path: str)
     at = child(list_path, "mountPropagation")
     if propagation is not None and propagation not in _PROPAGATIONS:
         errors.append(field_errors.not_supported(at, propagation, _PROPAGATIONS))
-    if propagation == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
+    if propagation == "Bidirectional" and not get_in(container, "securityContext", "privileged"):
         errors.append(field_errors.forbidden(at, "Bidirectional mount propagation is available only to privileged containers"))
     recursive = mount.get("recursiveReadOnly")
     at = child(list_path, "recursiveReadOnly")

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -24,7 +25,7 @@ def spec_of(obj: Object) -> Object:
 
 def pod_of(obj: Object) -> Object:
     """The spec of the pods that it makes."""
-    found: Object = ((obj.get("spec") or {}).get("template") or {}).get("spec") or {}
+    found: Object = get_in(obj, "spec", "template", "spec") or {}
     return found
 
 

@@ -11,6 +11,7 @@ from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 Errors = list[FieldError]
 
@@ -62,7 +63,7 @@ class VolumeAttachmentStrategy(Strategy):
 
     def cells(self, obj: Object, now: float) -> list[Any]:
         spec = cells.spec(obj)
-        volume = (spec.get("source") or {}).get("persistentVolumeName") or ""
+        volume = get_in(spec, "source", "persistentVolumeName") or ""
         return [
             cells.name(obj),
             spec.get("attacher") or "",

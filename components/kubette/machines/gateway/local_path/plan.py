@@ -6,6 +6,7 @@ from kubette.api import volumes
 from kubette.apimachinery import go_template, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.machines import spec
+from kubette.stdx.mappings import get_in
 
 PROVISIONER = "rancher.io/local-path"
 BASE = "/var/local-path-provisioner"  # kind's
@@ -112,7 +113,7 @@ def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Obj
 
 def machine_of(node: Object | None, name: str, machines: Iterable[spec.Machine]) -> spec.Machine | None:
     """The machine that is a node: by its name, or by its address when it was joined under another one."""
-    addresses = [one.get("address") for one in ((node or {}).get("status") or {}).get("addresses") or ()]
+    addresses = [one.get("address") for one in get_in(node or {}, "status", "addresses") or ()]
     found = list(machines)
     return next((m for m in found if m.name == name), None) or next((m for m in found if m.address in addresses), None)
 
@@ -127,7 +128,7 @@ def is_to_go(volume: Object) -> bool:
     return (
         is_provided(volume)
         and not (meta.is_being_deleted(volume) and FINALIZER not in meta.finalizers(volume))
-        and (volume.get("status") or {}).get("phase") == "Released"
+        and get_in(volume, "status", "phase") == "Released"
         and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete"
     )
 
@@ -137,7 +138,7 @@ def finalizers(volume: Object) -> list[str]:
     has = meta.finalizers(volume)
     if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete":
         return [one for one in has if one != FINALIZER]
-    is_new = FINALIZER not in has and not meta.is_being_deleted(volume) and (volume.get("status") or {}).get("phase") == "Bound"
+    is_new = FINALIZER not in has and not meta.is_being_deleted(volume) and get_in(volume, "status", "phase") == "Bound"
     return [*has, FINALIZER] if is_new else has
 
 
@@ -155,7 +156,7 @@ def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
 
 
 def _node_of(volume: Object) -> str:
-    terms = ((volume["spec"].get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
+    terms = get_in(volume["spec"], "nodeAffinity", "required", "nodeSelectorTerms") or ()
     named = [e["values"][0] for term in terms for e in term.get("matchExpressions") or () if e.get("operator") == "In" and len(e["values"]) == 1]
     return str(meta.annotations(volume).get(SELECTED_NODE) or (named[0] if named else ""))
 
@@ -164,7 +165,7 @@ def _node_of(volume: Object) -> str:
 
 
 def requested(claim: Object) -> str:
-    return str(((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage") or "0")
+    return str(get_in(claim["spec"], "resources", "requests", "storage") or "0")
 
 
 def wants_more(claim: Object, volume: Object | None) -> bool:
@@ -172,8 +173,8 @@ def wants_more(claim: Object, volume: Object | None) -> bool:
     if volume is None or not is_provided(volume):
         return False
     status = claim.get("status") or {}
-    held = quantity.parse((status.get("capacity") or {}).get("storage") or "0")
-    is_bound = status.get("phase") == "Bound" and (volume["spec"].get("claimRef") or {}).get("uid") == meta.uid(claim)
+    held = quantity.parse(get_in(status, "capacity", "storage") or "0")
+    is_bound = status.get("phase") == "Bound" and get_in(volume["spec"], "claimRef", "uid") == meta.uid(claim)
     return is_bound and held < quantity.parse(requested(claim))
 
 

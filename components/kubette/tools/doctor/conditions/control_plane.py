@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -67,25 +68,25 @@ def _version(text: str) -> releases.Release | None:
 
 
 def _image_tag(pod: Object) -> str:
-    containers = (pod.get("spec") or {}).get("containers") or [{}]
+    containers = get_in(pod, "spec", "containers") or [{}]
     return str(containers[0].get("image", "")).rpartition(":")[2]
 
 
 def component_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
     for pod in facts.listed("pods") if apiserver else ():
-        component = (pod["metadata"].get("labels") or {}).get("component", "")
+        component = get_in(pod["metadata"], "labels", "component", default="")
         version = _version(_image_tag(pod)) if component in LEADERS and pod["metadata"].get("namespace") == "kube-system" else None
         against = releases.component_skew(version, apiserver) if version and apiserver else ""
         if version and against:
-            node = (pod.get("spec") or {}).get("nodeName") or "?"
+            node = get_in(pod, "spec", "nodeName") or "?"
             yield Seen(node, f"{component} {version} beside kube-apiserver {apiserver}", f"{component} {against}", "kubeadm upgrade plan")
 
 
 def kubelet_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
     for node in facts.listed("nodes") if apiserver else ():
-        version = _version(str(((node.get("status") or {}).get("nodeInfo") or {}).get("kubeletVersion") or ""))
+        version = _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or ""))
         if version is None or apiserver is None:
             continue
         name = reading.name(node)
@@ -106,7 +107,7 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
     for pod in facts.listed("pods") if apiserver else ():
-        if (pod["metadata"].get("labels") or {}).get("k8s-app") != "kube-proxy":
+        if get_in(pod["metadata"], "labels", "k8s-app") != "kube-proxy":
             continue
         version = _version(_image_tag(pod))
         if (
@@ -117,7 +118,7 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
             what = f"kube-proxy {version} beside kube-apiserver {apiserver}"
             why = f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} minor versions older"
             yield Seen(
-                (pod.get("spec") or {}).get("nodeName") or "?",
+                get_in(pod, "spec", "nodeName") or "?",
                 what,
                 why,
                 "kubectl -n kube-system set image daemonset/kube-proxy kube-proxy=registry.k8s.io/kube-proxy:" + str(apiserver),
@@ -127,8 +128,8 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
     versions = {}
     for pod in facts.listed("pods"):
-        if (pod["metadata"].get("labels") or {}).get("component") == "kube-apiserver" and (version := _version(_image_tag(pod))):
-            versions[version] = (pod.get("spec") or {}).get("nodeName") or "?"
+        if get_in(pod["metadata"], "labels", "component") == "kube-apiserver" and (version := _version(_image_tag(pod))):
+            versions[version] = get_in(pod, "spec", "nodeName") or "?"
     if versions and max(versions).minor - min(versions).minor > 1:
         oldest = min(versions)
         newest = max(versions)
@@ -160,14 +161,14 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
     backed = set()
     for endpoint_slice in facts.listed("endpointslices"):
         endpoints = endpoint_slice.get("endpoints") or []
-        if any((endpoint.get("conditions") or {}).get("ready") is not False for endpoint in endpoints):
+        if any(get_in(endpoint, "conditions", "ready") is not False for endpoint in endpoints):
             metadata = endpoint_slice["metadata"]
-            service = (metadata.get("labels") or {}).get("kubernetes.io/service-name")
+            service = get_in(metadata, "labels", "kubernetes.io/service-name")
             backed.add(f"{metadata.get('namespace')}/{service}")
     for resource in ("validatingwebhookconfigurations", "mutatingwebhookconfigurations"):
         for configuration in facts.listed(resource):
             for webhook in configuration.get("webhooks") or []:
-                service = (webhook.get("clientConfig") or {}).get("service")
+                service = get_in(webhook, "clientConfig", "service")
                 if service is None or webhook.get("failurePolicy", "Fail") != "Fail":
                     continue
                 key = f"{service.get('namespace')}/{service.get('name')}"
@@ -186,7 +187,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
 
 def csr_pending(facts: Facts) -> Iterator[Seen]:
     for csr in facts.listed("certificatesigningrequests"):
-        conditions = (csr.get("status") or {}).get("conditions") or []
+        conditions = get_in(csr, "status", "conditions") or []
         # Approved at once when anybody approves it at all.
         if not conditions and reading.age_s(csr, facts.now) > 30:
             name = reading.name(csr)

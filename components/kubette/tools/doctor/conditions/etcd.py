@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
@@ -34,7 +35,7 @@ def down(facts: Facts) -> Iterator[Seen]:
     running = [
         m
         for m in facts.powered
-        if ((c := m.container("etcd")) and c.state == "CONTAINER_RUNNING") or (m.units.get("etcd") or {}).get("ActiveState") == "active"
+        if ((c := m.container("etcd")) and c.state == "CONTAINER_RUNNING") or get_in(m.units, "etcd", "ActiveState") == "active"
     ]
     if running and len(running) <= size // 2:
         why = f"{len(running)} of {size} members run, and a majority is {size // 2 + 1}: without it etcd neither elects a leader nor takes a write"
@@ -169,7 +170,7 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
                 why,
                 f"point --data-dir (or the hostPath) to the right folder, or: {snapshot}",
             )
-        elif (user := (machine.units.get("etcd") or {}).get("User")) and user != "root" and folder.owner == 0:
+        elif (user := get_in(machine.units, "etcd", "User")) and user != "root" and folder.owner == 0:
             what = f"cannot access data directory: open {path}: permission denied"
             yield Seen(
                 machine.name, what, f"the unit runs as {user}, the folder belongs to root", f"chown -R {user}:{user} {path} && systemctl restart etcd"
@@ -193,8 +194,8 @@ def _host_path(machine: Machine, inside: str) -> str:
     name = next(
         (m.get("name") for m in manifest.container.get("volumeMounts") or [] if m.get("mountPath", "").rstrip("/") == inside.rstrip("/")), None
     )
-    volumes = (manifest.document.get("spec") or {}).get("volumes") or []
-    return next((str((v.get("hostPath") or {}).get("path", "")).rstrip("/") for v in volumes if v.get("name") == name), inside)
+    volumes = get_in(manifest.document, "spec", "volumes") or []
+    return next((str(get_in(v, "hostPath", "path", default="")).rstrip("/") for v in volumes if v.get("name") == name), inside)
 
 
 def _id(member: dict[str, object]) -> str:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -154,7 +155,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = next((s for s in facts.listed("services") if reading.name(s) == "kube-system/kube-dns"), None)
-    address = ((service or {}).get("spec") or {}).get("clusterIP")
+    address = get_in(service or {}, "spec", "clusterIP")
     for machine in facts.machines:
         for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):
             text = machine.files[path].text if path in machine.files else ""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -49,7 +50,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
 
 def cordoned(facts: Facts) -> Iterator[Seen]:
     for node in facts.listed("nodes"):
-        if (node.get("spec") or {}).get("unschedulable"):
+        if get_in(node, "spec", "unschedulable"):
             name = reading.name(node)
             why = "it was cordoned or drained: what runs on it goes on, nothing new is put there"
             yield Seen(
@@ -71,7 +72,7 @@ def pressure(facts: Facts) -> Iterator[Seen]:
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
     for node in facts.listed("nodes"):
-        if not (node.get("spec") or {}).get("podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
+        if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
             name = reading.name(node)
             why = "kube-controller-manager gives each node its range of pod addresses: it is down, or --allocate-node-cidrs and --cluster-cidr are not set"
             yield Seen(f"node/{name}", "spec.podCIDR is not set", why, "ps -aux | grep kube-controller-manager")
@@ -93,11 +94,11 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         what = 'deployments.apps "coredns" not found'
         why = "the addon is not installed"
         remedy = "kubeadm init phase addon coredns"
-    elif (deployment.get("spec") or {}).get("replicas", 1) == 0:
+    elif get_in(deployment, "spec", "replicas", default=1) == 0:
         what = "coredns 0/0"
         why = "it was scaled to 0"
         remedy = "kubectl -n kube-system scale deployment coredns --replicas=2"
-    elif not (deployment.get("status") or {}).get("availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
+    elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
     if what:
@@ -111,9 +112,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         why = "Services have no rules: their addresses lead nowhere (unless something else does kube-proxy's work)"
         yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, "kubeadm init phase addon kube-proxy")
         return
-    running = {
-        (p.get("spec") or {}).get("nodeName") for p in facts.listed("pods") if _is_proxy(p) and (p.get("status") or {}).get("phase") == "Running"
-    }
+    running = {get_in(p, "spec", "nodeName") for p in facts.listed("pods") if _is_proxy(p) and get_in(p, "status", "phase") == "Running"}
     for node in facts.listed("nodes"):
         name = reading.name(node)
         is_old = reading.age_s(node, facts.now) > STARTING_S
@@ -128,7 +127,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
 
 
 def _is_proxy(pod: Object) -> bool:
-    return bool((pod["metadata"].get("labels") or {}).get("k8s-app") == "kube-proxy" and pod["metadata"].get("namespace") == "kube-system")
+    return bool(get_in(pod["metadata"], "labels", "k8s-app") == "kube-proxy" and pod["metadata"].get("namespace") == "kube-system")
 
 
 CONDITIONS = (

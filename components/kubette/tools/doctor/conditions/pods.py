@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from kubette.api import taints, volumes
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -76,7 +77,7 @@ def _waiting(facts: Facts) -> Iterator[tuple[Object, Object, Object]]:
     """Pod, container status, `state.waiting`."""
     for pod in facts.listed("pods"):
         for status in _statuses(pod):
-            waiting = (status.get("state") or {}).get("waiting")
+            waiting = get_in(status, "state", "waiting")
             if waiting:
                 yield pod, status, waiting
 
@@ -91,14 +92,14 @@ def _describe(pod: Object) -> str:
 
 def _untolerated(pod: Object, facts: Facts) -> list[str]:
     """The keys of the taints that keep it off nodes: the scheduler of newer releases does not name them."""
-    found = (taint for node in facts.listed("nodes") for taint in (node.get("spec") or {}).get("taints") or ())
+    found = (taint for node in facts.listed("nodes") for taint in get_in(node, "spec", "taints") or ())
     return sorted({taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)})
 
 
 def unschedulable(facts: Facts) -> Iterator[Seen]:
     for pod in facts.listed("pods"):
         scheduled = reading.condition(pod, "PodScheduled")
-        if (pod.get("status") or {}).get("phase") == "Pending" and scheduled.get("reason") == "Unschedulable":
+        if get_in(pod, "status", "phase") == "Pending" and scheduled.get("reason") == "Unschedulable":
             message = str(scheduled.get("message") or "")
             named = message.replace("untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}")
             decoded = [(why.format(*found.groups()), remedy) for pattern, why, remedy in _PHRASES if (found := re.search(pattern, named))]
@@ -143,7 +144,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         name = pod["metadata"]["name"]
         if waiting.get("reason") not in ("CrashLoopBackOff", "RunContainerError", "StartError") or _is_control_plane(facts, pod):
             continue
-        ended = (status.get("lastState") or {}).get("terminated") or {}
+        ended = get_in(status, "lastState", "terminated") or {}
         code = int(ended.get("exitCode") or 0)
         message = " ".join(str(ended.get("message") or "").split())
         why = (
@@ -162,7 +163,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
 
 def _is_control_plane(facts: Facts, pod: Object) -> bool:
     """Judged by its machine's files, which know more."""
-    return facts.style == "kubeadm" and (pod["metadata"].get("labels") or {}).get("component") in CONTROL_PLANE
+    return facts.style == "kubeadm" and get_in(pod["metadata"], "labels", "component") in CONTROL_PLANE
 
 
 def config_error(facts: Facts) -> Iterator[Seen]:
@@ -202,12 +203,12 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
     probes = {}
     for event in facts.listed("events"):
         if event.get("reason") == "Unhealthy":
-            probes[(event.get("involvedObject") or {}).get("uid")] = str(event.get("message") or "")
+            probes[get_in(event, "involvedObject", "uid")] = str(event.get("message") or "")
     for pod in facts.listed("pods"):
         ready = reading.condition(pod, "Ready")
         told = probes.get(pod["metadata"].get("uid"), "")
-        is_running = (pod.get("status") or {}).get("phase") == "Running" and not pod["metadata"].get("deletionTimestamp")
-        waits = any((status.get("state") or {}).get("waiting") for status in _statuses(pod))
+        is_running = get_in(pod, "status", "phase") == "Running" and not pod["metadata"].get("deletionTimestamp")
+        waits = any(get_in(status, "state", "waiting") for status in _statuses(pod))
         if is_running and ready.get("status") == "False" and told.startswith("Readiness probe") and not waits:
             yield Seen(_where(pod), f"Running, not Ready: {told}", "its readiness probe fails: no Service sends it requests", _describe(pod))
 
@@ -238,7 +239,7 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
         metadata = pod["metadata"]
         due = reading.moment(metadata.get("deletionTimestamp"))
         if due and facts.now - due > _STUCK_S / 2:
-            node = (pod.get("spec") or {}).get("nodeName")
+            node = get_in(pod, "spec", "nodeName")
             ready = next((reading.condition(n, "Ready") for n in facts.listed("nodes") if reading.name(n) == node), {})
             if metadata.get("finalizers"):
                 why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
@@ -255,8 +256,8 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
 def claim_pending(facts: Facts) -> Iterator[Seen]:
     wanted = {f"{meta.namespace(pod)}/{name}" for pod in facts.listed("pods") for name in volumes.claims_of(pod)}
     for claim in facts.listed("persistentvolumeclaims"):
-        if (claim.get("status") or {}).get("phase") == "Pending" and reading.age_s(claim, facts.now) > UNSCHEDULED_S:
-            storage_class = (claim.get("spec") or {}).get("storageClassName")
+        if get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > UNSCHEDULED_S:
+            storage_class = get_in(claim, "spec", "storageClassName")
             if storage_class and meta.key(claim) not in wanted:
                 continue  # Most classes wait for the first pod that uses the claim.
             why = (

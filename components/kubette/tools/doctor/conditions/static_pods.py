@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -69,9 +70,7 @@ def _broken(machine: Machine) -> Iterator[Container]:
 def wrong_flag(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         ended = [(c.name, c.log) for c in _broken(machine)]
-        ended += [
-            (n, machine.journals.get(n, ())) for n in CONTROL_PLANE if (machine.units.get(n) or {}).get("SubState") in ("auto-restart", "failed")
-        ]
+        ended += [(n, machine.journals.get(n, ())) for n in CONTROL_PLANE if get_in(machine.units, n, "SubState") in ("auto-restart", "failed")]
         for component, log in ended:
             found = next((m for line in reversed(log) for m in (_UNKNOWN_FLAG.search(line) or _BAD_VALUE.search(line),) if m), None)
             # An old attempt's words: the flag has been repaired since.
@@ -134,7 +133,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
             component = manifest.path.rpartition("/")[2].removesuffix(".yaml")
             if component not in CONTROL_PLANE or manifest.error or not isinstance(manifest.document, dict):
                 continue
-            volumes = {v.get("name") for v in (manifest.document.get("spec") or {}).get("volumes") or []}
+            volumes = {v.get("name") for v in get_in(manifest.document, "spec", "volumes") or []}
             for mount in manifest.container.get("volumeMounts") or []:
                 if mount.get("name") not in volumes:
                     what = f'spec.containers[0].volumeMounts: Not found: "{mount.get("name")}"'

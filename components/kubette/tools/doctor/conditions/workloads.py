@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -11,7 +12,7 @@ _YOUNG_S = 5.0  # what a controller may need for its first answer
 
 
 def _pods_of(facts: Facts, service: Object) -> list[Object]:
-    selector = (service.get("spec") or {}).get("selector") or {}
+    selector = get_in(service, "spec", "selector") or {}
     namespace = service["metadata"].get("namespace")
     inside = (pod for pod in facts.listed("pods") if pod["metadata"].get("namespace") == namespace)
     return [pod for pod in inside if reading.matches(pod["metadata"].get("labels"), selector)]
@@ -19,7 +20,7 @@ def _pods_of(facts: Facts, service: Object) -> list[Object]:
 
 def _selecting(facts: Facts) -> Iterator[tuple[Object, list[Object]]]:
     for service in facts.listed("services"):
-        if (service.get("spec") or {}).get("selector") and reading.age_s(service, facts.now) > _YOUNG_S:
+        if get_in(service, "spec", "selector") and reading.age_s(service, facts.now) > _YOUNG_S:
             yield service, _pods_of(facts, service)
 
 
@@ -65,7 +66,7 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
 
 def target_port(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
-        declared = [(port, c) for p in pods[:1] for c in (p.get("spec") or {}).get("containers") or [] for port in c.get("ports") or []]
+        declared = [(port, c) for p in pods[:1] for c in get_in(p, "spec", "containers") or [] for port in c.get("ports") or []]
         numbers = {port.get("containerPort") for port, _ in declared}
         names = {port.get("name") for port, _ in declared} - {None}
         for port in service["spec"].get("ports") or []:
@@ -83,7 +84,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
     """ReplicaSets that may not make their pods."""
     for owner in facts.listed("replicasets"):
         failure = reading.condition(owner, "ReplicaFailure")
-        if failure.get("status") == "True" and (owner.get("spec") or {}).get("replicas"):
+        if failure.get("status") == "True" and get_in(owner, "spec", "replicas"):
             message = str(failure.get("message") or "")
             why = "admission refuses its pods"
             remedy = f"kubectl describe replicaset {owner['metadata']['name']}{reading.in_namespace(owner)}"
@@ -142,7 +143,7 @@ def default_account(facts: Facts) -> Iterator[Seen]:
     accounts = {reading.name(account) for account in facts.listed("serviceaccounts")}
     for namespace in facts.listed("namespaces") if facts.knows("serviceaccounts") else ():
         name = reading.name(namespace)
-        active = (namespace.get("status") or {}).get("phase") == "Active"
+        active = get_in(namespace, "status", "phase") == "Active"
         if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
             what = f'error looking up service account {name}/default: serviceaccount "default" not found'
             why = "every pod needs one; kube-controller-manager makes it: it is down, or its serviceaccount controller is switched off"
