@@ -27,7 +27,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
-    # However a test starts a cluster, it has no way out unless it asks for one (inside `isolation.sealed`).
+    # However a test starts a cluster, it has no egress unless it asks for one (inside `isolation.sealed`).
     os.environ["KUBETTE_OFFLINE"] = "true"
     if hasattr(config, "workerinput"):
         isolation.own_network()

@@ -231,7 +231,7 @@ async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Siz
 
 
 def measure(quick: bool, other: Path | None) -> bool:
-    """Print the table; answers whether every bound holds. `other` is another checkout, whose programs run with this one's libraries."""
+    """Print the table; returns whether every bound holds. `other` is another checkout, whose programs run with this one's libraries."""
     programs = {"ours": (apiserver.ours_of_its_release(), apiserver.OURS)}
     if other is not None:
         if not (other / "components/kubette/kube_apiserver").is_dir():

@@ -53,7 +53,7 @@ def cpu_s(process: psutil.Process) -> float:
 
 
 def compare(title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]], needs: Sequence[str] = PROGRAMS) -> bool:
-    """Prints the median of each row, ours beside upstream's; answers whether every bound holds."""
+    """Prints the median of each row, ours beside upstream's; returns whether every bound holds."""
     missing = judges.missing(*needs)
     print(f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n", flush=True)
     seen: dict[Row, tuple[list[float], list[float]]] = defaultdict(lambda: ([], []))

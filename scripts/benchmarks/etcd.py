@@ -130,7 +130,7 @@ class Member:
                 self._process.wait()
 
     def restart(self) -> float:
-        """Stop it, start it; answers the seconds from the start to the first answer."""
+        """Stop it, start it; returns the seconds from the start to the first answer."""
         self.stop()
         began = time.monotonic()
         self.start()
@@ -302,7 +302,7 @@ def _await_data(channel: Channel, wanted: bytes, times: int) -> None:
 
 
 def measure(quick: bool, big: bool) -> bool:
-    """Print the table; answers whether every bound holds."""
+    """Print the table; returns whether every bound holds."""
     sizes = QUICK if quick else Sizes()
     real = shutil.which("etcd", path="/usr/bin:/usr/local/bin")
     programs = {"ours": [sys.executable, "-m", "kubette.etcd"], **({"real": [real]} if real else {})}

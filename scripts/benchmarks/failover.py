@@ -125,7 +125,7 @@ class Killer:
     """At the cluster's switch. A method for each figure: it kills once, and answers the seconds."""
 
     def __init__(self, where: site.Site, api: rest.Client) -> None:
-        self._site, self._api, self._chaos = where, api, Chaos(where.place)
+        self._site, self._api, self._chaos = where, api, Chaos(where.cluster_dir)
         self._revision = 0
 
     async def etcd(self, _: int) -> float:
@@ -195,7 +195,7 @@ class Killer:
 
     async def shorten_leases(self) -> None:
         for machine, manager in itertools.product(self._site.servers, MANAGERS):
-            path = self._site.place.machine_root(machine) / f"etc/kubernetes/manifests/{manager}.yaml"
+            path = self._site.cluster_dir.machine_root(machine) / f"etc/kubernetes/manifests/{manager}.yaml"
             line = "    - --leader-elect=true\n"
             path.write_text(path.read_text().replace(line, line + "".join(f"    - {flag}\n" for flag in LEASE_FLAGS)))
 
@@ -209,13 +209,13 @@ class Killer:
         await until(are_short, "the managers run with leases of 5 s, which a machine with much other work lets them lose")
 
     def bystanders(self) -> set[tuple[int, int]]:
-        found = processes.running(self._site.place, {name: pid for name, (_, pid) in self._site.machines().items()})
+        found = processes.running(self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()})
         return {(each.pid, each.started) for each in found if each.pod.startswith("default/bystander-")}
 
 
 def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
-    with hurt_cluster.running() as place:
-        where, recording, results = site.of(place), hurt_cluster.Recording(place), place.root / "failover.json"
+    with hurt_cluster.running() as cluster_dir:
+        where, recording, results = site.of(cluster_dir), hurt_cluster.Recording(cluster_dir), cluster_dir.root / "failover.json"
 
         async def work(stop: asyncio.Event, begun: Callable[[], None]) -> None:
             times: dict[str, list[float]] = {kind: [] for kind in only}
@@ -238,9 +238,9 @@ def measure(kills: int, only: Sequence[str], limit_s: float) -> bool:
                     failure = str(error)
                 results.write_text(json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure}))
 
-        Chaos(place).leader()  # starts the chaos daemon, from the host
+        Chaos(cluster_dir).leader()  # starts the chaos daemon, from the host
         try:
-            with recording.on(), site.at_switch(place, work) as errand, contextlib.suppress(KeyboardInterrupt):
+            with recording.on(), site.at_switch(cluster_dir, work) as errand, contextlib.suppress(KeyboardInterrupt):
                 errand.wait()
         except CommandError as error:
             sys.exit(f"error: {error}")

@@ -75,7 +75,7 @@ class Channel:
         ))  # fmt: skip
 
     def receive(self, sink: Callable[[bytes], None] | None = None) -> int:
-        """Read once; answers how many calls have ended. `sink` gets the data of answers. Raises LoadError for a status that is not OK."""
+        """Read once; returns how many calls have ended. `sink` gets the data of answers. Raises LoadError for a status that is not OK."""
         data = self.socket.recv(1 << 20)
         if not data:
             raise LoadError("the server closed the connection")
@@ -119,7 +119,7 @@ class Channel:
             raise LoadError(f"the server ended a {'stream' if kind == RST_STREAM else 'connection'}: {payload!r}")
 
     def call(self, message: bytes, sink: Callable[[bytes], None] | None = None) -> float:
-        """One call from beginning to end; answers its seconds."""
+        """One call from beginning to end; returns its seconds."""
         data = self.request(message)
         began = time.perf_counter()
         self.socket.sendall(data)
@@ -183,7 +183,7 @@ def load(urls: Sequence[str], path: str, messages: Callable[[int, int], Iterator
 
 
 def _closed_loop(channels: Sequence[Channel], messages: list[bytes], each_at_once: int) -> tuple[float, float, float]:
-    """Every client sends its next request when it has the answer to its last. Answers begin, end (monotonic) and processor seconds."""
+    """Every client sends its next request when it has the answer to its last. Returns begin, end (monotonic) and processor seconds."""
     poll = select.epoll()
     by_number = {channel.socket.fileno(): channel for channel in channels}
     waiting = iter(messages)

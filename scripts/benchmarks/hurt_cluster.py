@@ -1,4 +1,4 @@
-"""What `failover` and `soak` share: a cluster of three control planes and a worker in a folder of its own, and the checker's recording beside what is done to it."""
+"""What `failover` and `soak` share: a cluster of three control planes and a worker in a directory of its own, and the checker's recording beside what is done to it."""
 
 import asyncio
 import contextlib
@@ -28,19 +28,19 @@ def running() -> Iterator[layout.Layout]:
         load = os.getloadavg()[0]
         print(f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}", flush=True)
         with Cluster.create(name=NAME, control_planes=3, workers=1, api_port=0, home=home) as cluster:
-            yield cluster.place
+            yield cluster.cluster_dir
 
 
 class Recording:
     """`kubette check` for as long as the block lasts."""
 
-    def __init__(self, place: layout.Layout) -> None:
-        self._place = place
-        self._path = place.root / "history.jsonl"
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster_dir = cluster_dir
+        self._path = cluster_dir.root / "history.jsonl"
 
     @contextlib.contextmanager
     def on(self) -> Iterator[None]:
-        with self._path.open("w") as file, recorder.recording(self._place, recorder.Plan(None, SETTLE_S, PAUSE_S), file):
+        with self._path.open("w") as file, recorder.recording(self._cluster_dir, recorder.Plan(None, SETTLE_S, PAUSE_S), file):
             yield
 
     def judge(self) -> bool:
@@ -53,9 +53,9 @@ class Recording:
             return True
         kept = Path(tempfile.mkdtemp(prefix="kubette-history-"))
         shutil.copy(self._path, kept)
-        for machine in self._place.load().machines:
+        for machine in self._cluster_dir.load().machines:
             with contextlib.suppress(OSError):
-                shutil.copytree(self._place.machine_root(machine.name) / "var/log/pods", kept / machine.name)
+                shutil.copytree(self._cluster_dir.machine_root(machine.name) / "var/log/pods", kept / machine.name)
         print(f"The history and the pods' logs: {kept}")
         return False
 

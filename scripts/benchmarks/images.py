@@ -70,7 +70,7 @@ class Runtime:
 
     def __init__(self, cluster: Cluster) -> None:
         status = cluster.status()
-        self._store, self._supervisor = cluster.place.image_store, psutil.Process(status["pid"])
+        self._store, self._supervisor = cluster.cluster_dir.image_store, psutil.Process(status["pid"])
         channel = grpc.insecure_channel(f"unix:///proc/{status['machines'][0]['pid']}/root/run/containerd/containerd.sock")
         self._images, self._runtime = services.Stub(channel, services.IMAGE_SERVICE), services.Stub(channel, services.RUNTIME_SERVICE)
         self._runtime.Version(cri.VersionRequest(), wait_for_ready=True, timeout=60)

@@ -43,9 +43,9 @@ class Use(NamedTuple):
 Count = dict[tuple[int, float], Use]  # by pid and start
 
 
-def count(place: layout.Layout) -> Count:
+def count(cluster_dir: layout.Layout) -> Count:
     """The cluster's own processes, without the load's pods. Memory is the share of anonymous pages: files come and go with the page cache."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         supervisor = psutil.Process(control.status()["pid"])
     found: Count = {}
     for process in (supervisor, *supervisor.children(recursive=True)):
@@ -112,20 +112,20 @@ def measure(duration_s: float, seed: int) -> bool:
     round_s = max(duration_s / ROUNDS, ROUND_S_MIN)
     counts: list[tuple[float, Count]] = []
     failures: list[str] = []
-    with hurt_cluster.running() as place:
-        recording = hurt_cluster.Recording(place)
-        with recording.on(), site.at_switch(place, load(site.of(place), seed)) as errand, contextlib.suppress(KeyboardInterrupt):
+    with hurt_cluster.running() as cluster_dir:
+        recording = hurt_cluster.Recording(cluster_dir)
+        with recording.on(), site.at_switch(cluster_dir, load(site.of(cluster_dir), seed)) as errand, contextlib.suppress(KeyboardInterrupt):
             errand.wait_begun()
             began = time.monotonic()
             while time.monotonic() - began < duration_s:
-                if failure := storm(place, seed + len(counts), round_s - REST_S):
+                if failure := storm(cluster_dir, seed + len(counts), round_s - REST_S):
                     failures.append(failure)
                     print(failure, flush=True)
                 time.sleep(REST_S)  # connections that the faults have cut are made again
-                counts.append((time.monotonic() - began, now := count(place)))
+                counts.append((time.monotonic() - began, now := count(cluster_dir)))
                 megabytes, descriptors = sum(use.megabytes for use in now.values()), sum(use.descriptors for use in now.values())
                 print(f"after {counts[-1][0]:5.0f} s: {len(now)} processes, {megabytes:.0f} MB, {descriptors} descriptors", flush=True)
-        hits = Counter(entry["fault"] for entry in fault_journal.read(place) if entry["event"] == fault_journal.HIT)
+        hits = Counter(entry["fault"] for entry in fault_journal.read(cluster_dir) if entry["event"] == fault_journal.HIT)
         print(
             f"\n{hits.total()} faults hit ({', '.join(f'{number} {kind}' for kind, number in hits.most_common())}); {len(failures)} storms failed\n"
         )
@@ -133,13 +133,13 @@ def measure(duration_s: float, seed: int) -> bool:
         return recording.judge() and is_met and not failures
 
 
-def storm(place: layout.Layout, seed: int, duration_s: float) -> str:
+def storm(cluster_dir: layout.Layout, seed: int, duration_s: float) -> str:
     """Why it failed, if it did."""
-    chaos = Chaos(place)
+    chaos = Chaos(cluster_dir)
     failure = ""
     try:
         player.check_whole(chaos)
-        player.play(chaos, player.storm(place.load(), seed, round(duration_s), (), True), lambda _: None)
+        player.play(chaos, player.storm(cluster_dir.load(), seed, round(duration_s), (), True), lambda _: None)
     except ClusterError as error:
         failure = f"storm with seed {seed}: {error}"
     except KeyboardInterrupt:
@@ -153,7 +153,7 @@ def storm(place: layout.Layout, seed: int, duration_s: float) -> str:
 
 
 def show(counts: Sequence[tuple[float, Count]]) -> bool:
-    quarter = next(place for place, (at, _) in enumerate(counts) if at >= counts[-1][0] / 4 or place == len(counts) - 2)
+    quarter = next(index for index, (at, _) in enumerate(counts) if at >= counts[-1][0] / 4 or index == len(counts) - 2)
     size = min(COUNTS, (len(counts) - quarter) // 2)
     early, late = [each for _, each in counts[quarter : quarter + size]], [each for _, each in counts[-size:]]
     survivors = set(early[0]) & set(late[-1])

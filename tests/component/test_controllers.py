@@ -46,7 +46,7 @@ class Cluster:
         return list(json.loads(self("get", *words, "-o", "json"))["items"])
 
     def be_the_kubelet(self, *words: str) -> int:
-        """Report every pod of the selection as running and ready; answers how many there are."""
+        """Report every pod of the selection as running and ready; returns how many there are."""
         pods = self.items("pods", *words)
         for pod in pods:
             if pod["status"]["phase"] == "Pending":
@@ -224,13 +224,13 @@ def test_a_claim_is_bound_kept_while_it_is_used_and_its_volume_reclaimed(cluster
 
 
 @contextmanager
-def provisioner(cluster: Cluster, place: layout.Layout) -> Iterator[None]:
-    """The gateway's part in storage, for machines that are but folders."""
+def provisioner(cluster: Cluster, cluster_dir: layout.Layout) -> Iterator[None]:
+    """The gateway's part in storage, for machines that are but directories."""
     loop, machines = asyncio.new_event_loop(), spec.plan("test", 1, 1, "v1.37.0")
 
     async def serve() -> None:
         async with rest.Client(kubeconfig.from_file(str(cluster.kubeconfig)), user_agent="test") as client:
-            await Provisioner(client, place, machines).run()
+            await Provisioner(client, cluster_dir, machines).run()
 
     task = loop.create_task(serve())  # the loop's own: nothing else runs in it
     thread = threading.Thread(target=lambda: loop.run_until_complete(asyncio.wait([task])))
@@ -244,9 +244,9 @@ def provisioner(cluster: Cluster, place: layout.Layout) -> Iterator[None]:
 
 
 def test_a_folder_goes_with_its_claim_also_when_the_provisioner_was_away(cluster: Cluster, tmp_path: Path) -> None:
-    place = layout.Layout(tmp_path)
+    cluster_dir = layout.Layout(tmp_path)
     for machine in ("controlplane", "node01"):
-        place.machine_root(machine).mkdir(parents=True)
+        cluster_dir.machine_root(machine).mkdir(parents=True)
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node01", "labels": {"kubernetes.io/hostname": "node01"}}}
     wanted = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "folders"}, "provisioner": plan.PROVISIONER}
     claim: Object = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}}
@@ -254,17 +254,17 @@ def test_a_folder_goes_with_its_claim_also_when_the_provisioner_was_away(cluster
     astray: Object = {**claim, "metadata": {"name": "astray", "annotations": {"volume.kubernetes.io/selected-node": "gone"}}}
     claim["metadata"]["annotations"] = {"volume.kubernetes.io/selected-node": "node01"}
     cluster("apply", "-f", "-", stdin="\n---\n".join(map(json.dumps, (node, {**wanted, "volumeBindingMode": "WaitForFirstConsumer"}, claim, astray))))
-    with provisioner(cluster, place):
+    with provisioner(cluster, cluster_dir):
         cluster("wait", "--for=jsonpath={.status.phase}=Bound", "pvc/data", "--timeout=50s")
         # The scheduler is to choose another node for this one.
         eventually(lambda: not cluster("get", "pvc", "astray", "-o", r"jsonpath={.metadata.annotations.volume\.kubernetes\.io/selected-node}"))
-    folders = place.machine_root("node01") / plan.BASE.strip("/")
+    folders = cluster_dir.machine_root("node01") / plan.BASE.strip("/")
     assert [path.name.split("_")[1:] for path in folders.iterdir()] == [["default", "data"]]
-    # Somebody deletes the volume first: it waits for its claim, and for its folder.
+    # Somebody deletes the volume first: it waits for its claim, and for its directory.
     cluster("delete", "pv", "--all", "--wait=false")
     cluster("delete", "pvc", "data", "astray", "--timeout=50s")
     eventually(lambda: cluster("get", "pv", "-o", "jsonpath={.items[*].status.phase}"), lambda phases: phases == "Released")
-    with provisioner(cluster, place):
+    with provisioner(cluster, cluster_dir):
         eventually(lambda: cluster("get", "pv", "-o", "name") == "")
     assert list(folders.iterdir()) == []
     cluster("delete", "node", "node01")

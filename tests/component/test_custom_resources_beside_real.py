@@ -83,7 +83,7 @@ class Both:
         eventually(lambda: self.ask("GET", path, None, accept), lambda answers: all(text in str(one) for one in answers), what=f"{text} in {path}")
 
     def define(self, crd: Object) -> str:
-        """Answers the definition's path."""
+        """Returns the definition's path."""
         self("POST", CRDS, crd)
         path, spec = f"{CRDS}/{crd['metadata']['name']}", crd["spec"]
         self.until(path, "InitialNamesAccepted")

@@ -41,7 +41,7 @@ class _Writer:
         self._number = 0
 
     async def write(self) -> int:
-        """Answers the revision."""
+        """Returns the revision."""
         keys = self._rng.sample([b"w%d" % number for number in range(6)], self._rng.choice((1, 1, 2)))
         requests, changes = [], dict[bytes, bytes | None]()
         for key in keys:

@@ -369,7 +369,7 @@ async def test_raft_messages_of_nobody_change_nothing(member: Member) -> None:
 
 @pytest.fixture(scope="module")
 def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str, pki.Authority, pki.Authority]]:
-    """A member with TLS on both ports, as kubeadm sets it up: the client port's authority, and one that only kubelets have."""
+    """A member with TLS on both ports, as kubeadm sets it up: the client port's CA, and one that only kubelets have."""
     directory = tmp_path_factory.mktemp("secured")
     ours, kubelets = pki.Authority(directory, "etcd-ca"), pki.Authority(directory, "kubernetes-ca")
     server = ours.issue("server", addresses=["127.0.0.1"])
@@ -401,7 +401,7 @@ def _reaches(address: str, context: ssl.SSLContext | None, request: bytes) -> bo
 
 
 def test_only_certificates_of_the_right_authority_get_in(secured: tuple[str, str, pki.Authority, pki.Authority]) -> None:
-    """On the client port and on the peer port: plain text, no certificate, another authority's, a kubelet's."""
+    """On the client port and on the peer port: plain text, no certificate, another CA's, a kubelet's."""
     client, peer, ours, kubelets = secured
     request = b"GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
     for port in (client, peer):

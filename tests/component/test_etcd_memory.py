@@ -32,7 +32,7 @@ def resident(pid: int) -> int:
 
 
 async def write_much(calls: Calls, key: bytes, *told: Watcher) -> int:
-    """Much more than may be kept, and nearly all of it compacted away, but not before these watchers have seen it. Answers the last revision."""
+    """Much more than may be kept, and nearly all of it compacted away, but not before these watchers have seen it. Returns the last revision."""
     revision = 0
     for number in range(COUNT):
         revision = (await calls.put(key, b"%d" % number + bytes(BIG))).header.revision

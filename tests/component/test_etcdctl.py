@@ -34,7 +34,7 @@ def _prefixed(kind: str, text: str) -> str:
 
 
 def both(server: Member, *lines: list[str], stdin: str = "") -> list[Done]:
-    """Run the lines by either client; they must not differ. Answers the real one's endings."""
+    """Run the lines by either client; they must not differ. Returns the real one's endings."""
     endings: dict[str, list[Done]] = {}
     for kind in (REAL, OURS):
         endings[kind] = []

@@ -110,7 +110,7 @@ class Box:
         return subprocess.run([*inside, *command], capture_output=True, text=True, env=environment, check=False)
 
     def signal(self, number: int) -> int:
-        """Signal PID 1 and wait for its end; answers its exit status."""
+        """Signal PID 1 and wait for its end; returns its exit status."""
         assert self.process is not None
         os.kill(self.pid, number)
         return self.process.wait(TIMEOUT_S)

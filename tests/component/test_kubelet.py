@@ -146,7 +146,7 @@ class Node:
 
 
 def eventually(claim: Callable[[], Any], timeout_s: float = TIMEOUT_S) -> Any:
-    """Wait until the claim holds (is truthy and does not raise); answers it."""
+    """Wait until the claim holds (is truthy and does not raise); returns it."""
     deadline = time.monotonic() + timeout_s
     while True:
         try:

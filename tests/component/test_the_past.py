@@ -1,4 +1,4 @@
-"""`kubette at`: the real kubectl, through our door, to an API server and an etcd that have gone on since."""
+"""`kubette at`: the real kubectl, through our proxy, to an API server and an etcd that have gone on since."""
 
 import asyncio
 import json

@@ -23,9 +23,9 @@ from kubette.tools.ui import actions, server, summaries
 @pytest.fixture(scope="module")
 def stopped(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
     cluster = Cluster("never", tmp_path_factory.mktemp("ui"))
-    place = layout.Layout(cluster.home / cluster.name)
-    place.root.mkdir(parents=True)
-    place.save(spec.plan(cluster.name, 1, 2, version.DEFAULT_VERSION))
+    cluster_dir = layout.Layout(cluster.home / cluster.name)
+    cluster_dir.root.mkdir(parents=True)
+    cluster_dir.save(spec.plan(cluster.name, 1, 2, version.DEFAULT_VERSION))
     return cluster
 
 

@@ -28,7 +28,7 @@ def chaos(cluster: Cluster) -> Iterator[Chaos]:
 
 
 def start(kubectl: Kubectl, **nodes: str) -> dict[str, str]:
-    """Web servers by name, on these nodes; answers their addresses."""
+    """Web servers by name, on these nodes; returns their addresses."""
     for name, node in nodes.items():
         spec = {"nodeName": node, "containers": [{"name": name, "image": "nginx"}]}
         kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
@@ -62,7 +62,7 @@ def test_a_partition_parts_the_machines_and_their_pods_and_nobody_else(cluster: 
         assert (listed["id"], listed["machines"], listed["peers"]) == (fault.id, ["node01"], ["node02"])
         assert "is in force: kubette chaos partition w1 / w2" in cluster("status")
     assert from_pod() == 0
-    assert [line["event"] for line in fault_journal.read(chaos.place)[-2:]] == ["hit", "healed"]
+    assert [line["event"] for line in fault_journal.read(chaos.cluster_dir)[-2:]] == ["hit", "healed"]
 
 
 def test_a_partition_of_one_way_lets_the_other_pass(cluster: Cluster, chaos: Chaos) -> None:
@@ -171,10 +171,10 @@ def test_a_clock_is_wrong_on_one_machine_until_the_time_is_up(cluster: Cluster, 
 def test_what_a_killed_daemon_left_is_healed_by_the_next(cluster: Cluster, chaos: Chaos) -> None:
     chaos.pause("kube-proxy", machine="w2")
     chaos.link("w1", "w2", delay="1ms")
-    lock = str(fault_journal.daemon_lock(chaos.place))
+    lock = str(fault_journal.daemon_lock(chaos.cluster_dir))
     (daemon,) = [each for each in psutil.process_iter(["open_files"]) if lock in [file.path for file in each.info["open_files"] or ()]]
     os.kill(daemon.pid, signal.SIGKILL)
-    fault_journal.wait_for_daemon(chaos.place)
+    fault_journal.wait_for_daemon(chaos.cluster_dir)
     assert cluster("chaos", "heal").count("healed: its daemon was killed") == 2
     assert state(cluster, "node02", "kube-proxy") != "T"
     assert curl(cluster, "node01", f"https://{NODE02}:10250") == 0

@@ -113,4 +113,4 @@ def test_a_cluster_whose_certificates_ended_while_it_was_down_comes_up_at_its_ow
     assert offset_s(own) >= before + 11 * 365 * DAY_S
     own.kubectl("create", "deployment", "later", "--image=nginx")
     own.kubectl.wait("condition=Available", "deployment/later", timeout_s=120)
-    own.kubectl.in_namespace("kube-system").wait("condition=Ready", "pods", "--selector=k8s-app=kube-dns", timeout_s=120)  # by the new authority
+    own.kubectl.in_namespace("kube-system").wait("condition=Ready", "pods", "--selector=k8s-app=kube-dns", timeout_s=120)  # by the new CA

@@ -1,4 +1,4 @@
-"""`kubette down` leaves nothing: no process, mount, namespace, interface, control group or socket; with --purge no file."""
+"""`kubette down` leaves nothing: no process, mount, namespace, interface, cgroup or socket; with --purge no file."""
 
 import os
 import socket
@@ -24,7 +24,7 @@ def processes() -> dict[int, set[str]]:
 
 
 def of_cluster(cluster: Cluster) -> tuple[set[int], set[str]]:
-    """The processes in its machines and those that name its folder; the namespaces that the host is not in."""
+    """The processes in its machines and those that name its directory; the namespaces that the host is not in."""
     everything = processes()
     of_host = everything[os.getpid()]
     foreign = set().union(*(everything[m["pid"]] for m in cluster.status()["machines"])) - of_host

@@ -1,4 +1,4 @@
-"""Pods and machines reach the network, by each carrier, for root and for an ordinary user. The network is made of namespaces (`harness.outside`)."""
+"""Pods and machines reach the network, by each backend, for root and for an ordinary user. The network is made of namespaces (`harness.outside`)."""
 
 import contextlib
 import shutil
@@ -84,12 +84,12 @@ def kill_gateway(pid: int) -> None:
     assert not psutil.wait_procs(programs, timeout=60)[1]
 
 
-def carrier_of(cluster: Cluster) -> str:
+def backend_of(cluster: Cluster) -> str:
     return str(cluster.status()["gateway"].get("wayOut", {}).get("carrier"))
 
 
 @pytest.mark.parametrize(
-    ("carrier", "user"),
+    ("backend", "user"),
     [
         ("relay", "nobody"),
         pytest.param("slirp4netns", "root", marks=pytest.mark.needs("slirp4netns")),
@@ -97,11 +97,11 @@ def carrier_of(cluster: Cluster) -> str:
         pytest.param("slirp4netns", "nobody", marks=[pytest.mark.needs("slirp4netns"), pytest.mark.long]),
     ],
 )
-def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_for(world: World, carrier: str, user: str) -> None:
+def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_for(world: World, backend: str, user: str) -> None:
     before = network_of_host()
-    with started(world, user, "--machines-only", f"--egress={carrier}", f"--host-ports={SHARED_PORT}") as cluster:
+    with started(world, user, "--machines-only", f"--egress={backend}", f"--host-ports={SHARED_PORT}") as cluster:
         status = eventually(cluster.status, lambda status: status["gateway"].get("wayOut"))
-        assert status["gateway"]["wayOut"] == {"carrier": carrier}
+        assert status["gateway"]["wayOut"] == {"carrier": backend}
         machine = status["machines"][0]["pid"]
         for kind in ("tcp", "udp"):
             assert call(machine, kind, NAME, ECHO_PORT) == "echo"
@@ -133,7 +133,7 @@ def test_pasta_carries_pages_and_datagrams_and_ends_with_the_gateway(world: Worl
 
 
 @pytest.mark.needs("slirp4netns")
-def test_a_pod_fetches_a_page_by_its_name_whichever_carrier_is_left(world: World) -> None:
+def test_a_pod_fetches_a_page_by_its_name_whichever_backend_is_left(world: World) -> None:
     with started(world, "root") as cluster:
         kubectl = cluster.kubectl
         kubectl.wait("create", "serviceaccount/default", timeout_s=120)
@@ -141,8 +141,8 @@ def test_a_pod_fetches_a_page_by_its_name_whichever_carrier_is_left(world: World
         kubectl.wait("condition=Ready", "pod/app", timeout_s=120)
         kubectl("exec", "-i", "app", "--", "sh", "-c", "cat > /tmp/ca.crt", stdin=world.certificate.read_text())
         curl = ("exec", "app", "--", "curl", "-sS", "--max-time", "10", "--cacert", "/tmp/ca.crt", f"https://{NAME}")
-        for carrier in ("slirp4netns", "relay"):
-            eventually(lambda: carrier_of(cluster), carrier.__eq__)
+        for backend in ("slirp4netns", "relay"):
+            eventually(lambda: backend_of(cluster), backend.__eq__)
             assert eventually(lambda: kubectl(*curl)) == f"hello, {outside.HOST}"
             for program in psutil.Process(cluster.status()["gateway"]["pid"]).children():
                 program.kill()

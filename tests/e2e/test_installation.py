@@ -25,7 +25,7 @@ TIMEOUT_S = 600.0
 
 @pytest.fixture(scope="module")
 def installed(new_cluster: Callable[..., Cluster]) -> Cluster:
-    """A cluster to be, in a folder that has an empty virtual environment (`venv`) and our source as a git repository (`source`)."""
+    """A cluster to be, in a directory that has an empty virtual environment (`venv`) and our source as a git repository (`source`)."""
     cluster = new_cluster("installed")
     source = cluster.directory / "source"
     source.mkdir()

@@ -1,4 +1,4 @@
-"""`kubeadm --dry-run`: everything is said, files go to a folder of their own, and neither machine nor cluster changes."""
+"""`kubeadm --dry-run`: everything is said, files go to a directory of their own, and neither machine nor cluster changes."""
 
 import re
 

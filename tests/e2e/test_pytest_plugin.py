@@ -145,7 +145,7 @@ def test_nothing_is_left_of_a_pytest_that_is_killed(tmp_path: Path, home: Path) 
 
 
 @pytest.mark.long
-def test_the_next_run_removes_what_a_killed_keeper_left_and_replaces_a_damaged_state(tmp_path: Path, home: Path) -> None:
+def test_the_next_run_removes_what_a_killed_daemon_left_and_replaces_a_damaged_state(tmp_path: Path, home: Path) -> None:
     running, started = start_waiting(tmp_path, home)
     next(process for process in started if "kubette: keeper" in " ".join(process.cmdline())).kill()
     running.kill()

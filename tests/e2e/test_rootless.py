@@ -208,7 +208,7 @@ def test_a_normal_start_has_nothing_that_makes_faults(mine: Cluster) -> None:
 
 
 def test_faults_need_no_rights(mine: Cluster) -> None:
-    """They are left in force: the next test's `down` ends them, and their keeper."""
+    """They are left in force: the next test's `down` ends them, and their chaos daemon."""
     assert "the leader, ended by SIGKILL" in mine("chaos", "kill", "etcd", "--leader")
     mine("chaos", "heal")
     mine("chaos", "partition", "w1", "/", "w2")

@@ -104,7 +104,7 @@ def test_ctrl_c_cleans_up(another: Cluster) -> None:
 
 
 def _processes(cluster: Cluster) -> str:
-    """Processes that name the cluster's folder."""
+    """Processes that name the cluster's directory."""
     return subprocess.run(["pgrep", "-af", str(cluster.home)], capture_output=True, text=True, check=False).stdout
 
 

@@ -50,7 +50,7 @@ class Cluster:
         return Kubectl(self.kubectl_program or judges.find("kubectl") or "kubectl", self.kubeconfig, environment=self.environment)
 
     def command(self, verb: str, *args: str) -> list[str]:
-        assert "--offline=false" not in args or isolation.is_sealed(), "a cluster with a way out belongs inside isolation.sealed()"
+        assert "--offline=false" not in args or isolation.is_sealed(), "a cluster with egress belongs inside isolation.sealed()"
         return [*self.as_user, self.program, verb, f"--name={self.name}", *args]
 
     def run(self, verb: str, *args: str, stdin: str = "", timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:

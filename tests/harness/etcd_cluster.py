@@ -210,7 +210,7 @@ class Cluster:
         return max(each.raftTerm for each in await asyncio.gather(*(self.status(index) for index in self.alive())) if each is not None)
 
     async def wait_equal(self) -> int:
-        """Until the living are at one revision; then all have the same keys, or the test fails. Answers the revision."""
+        """Until the living are at one revision; then all have the same keys, or the test fails. Returns the revision."""
         await self.wait_serving()
         async with asyncio.timeout(WAIT_S):
             while True:

@@ -16,7 +16,7 @@ REST = 2.0  # times the processor time of a look: a kubectl takes a tenth of a s
 
 
 def eventually(look: Callable[[], T], is_reached: Callable[[T], object] = bool, timeout_s: float = 60.0, what: str = "") -> T:
-    """Looks until what is seen satisfies `is_reached`, and answers it.
+    """Looks until what is seen satisfies `is_reached`, and returns it.
 
     What `look` raises as AssertionError or OSError counts as not yet, and so does a program that took too long.
     """

@@ -33,7 +33,7 @@ def acting_as(user: str, *groups: str) -> list[tuple[str, str]]:
 
 
 class Guarded:
-    """`clients`, `proxies` are the authorities that it trusts."""
+    """`clients`, `proxies` are the CAs that it trusts."""
 
     def __init__(self, server: apiserver.Server, clients: pki.Authority, proxies: pki.Authority, is_real: bool) -> None:
         self.server, self.clients, self.proxies, self.is_real = server, clients, proxies, is_real

@@ -61,7 +61,7 @@ def skopeo(*words: str) -> str:
 
 
 class Layout:
-    """A folder that skopeo reads as `oci:PATH:TAG`. `level` is gzip's; 0 is quick."""
+    """A directory that skopeo reads as `oci:PATH:TAG`. `level` is gzip's; 0 is quick."""
 
     def __init__(self, path: Path, level: int = 0) -> None:
         self.path, self._level = path, level
@@ -82,7 +82,7 @@ class Layout:
         return f"oci:{self.path}:{tag}"
 
     def add(self, tag: str, layers: Sequence[bytes], architecture: str = ARCHITECTURE, **config: Any) -> str:
-        """Answers skopeo's name of it."""
+        """Returns skopeo's name of it."""
         platform = {"os": "linux", "architecture": architecture}
         described = {**platform, "config": config, "rootfs": {"type": "layers", "diff_ids": [digest(one) for one in layers]}}
         blobs = [self._blob("layer.v1.tar+gzip", gzip.compress(one, self._level, mtime=0)) for one in layers]

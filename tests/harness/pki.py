@@ -1,4 +1,4 @@
-"""Certificates for tests: authorities, and what they issue, as files."""
+"""Certificates for tests: CAs, and what they issue, as files."""
 
 import datetime
 import ipaddress
@@ -92,7 +92,7 @@ class Authority:
         return self._write(f"{self._label}.crl", builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
 
     def client_context(self, issued: Issued | None = None) -> ssl.SSLContext:
-        """A client that trusts this authority, and shows a certificate if it has one."""
+        """A client that trusts this CA, and shows a certificate if it has one."""
         context = trusting(str(self.cert))
         if issued is not None:
             context.load_cert_chain(issued.cert, issued.key)
@@ -100,7 +100,7 @@ class Authority:
 
 
 def expire(certificate: Path, authority: Path) -> None:
-    """Signed by the same authority (whose key lies beside it), of the same subject, key and extensions, and over since yesterday."""
+    """Signed by the same CA (whose key lies beside it), of the same subject, key and extensions, and over since yesterday."""
     old, issuer = (x509.load_pem_x509_certificate(path.read_bytes()) for path in (certificate, authority))
     key = serialization.load_pem_private_key(authority.with_suffix(".key").read_bytes(), None)
     now = datetime.datetime.now(datetime.UTC)

@@ -29,7 +29,7 @@ AUTH = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
 @contextlib.contextmanager
 def registry(folder: Path, address: str = "", tls: dict[str, Any] | None = None, auth: dict[str, Any] | None = None) -> Iterator[str]:
-    """Yields its address. All registries of one folder have the same images; `folder/ADDRESS.log` lists the requests."""
+    """Yields its address. All registries of one directory have the same images; `folder/ADDRESS.log` lists the requests."""
     address = address or f"127.0.0.1:{free_port()}"
     storage = {"filesystem": {"rootdirectory": str(folder / "storage")}}
     settings = {"version": "0.1", "log": {"level": "error"}, "storage": storage, "http": {"addr": address, "tls": tls or {}}}

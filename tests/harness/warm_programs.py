@@ -42,13 +42,13 @@ class _Server:
 
     def __init__(self) -> None:
         self._directory = tempfile.TemporaryDirectory()
-        self.address = f"{self._directory.name}/door"
-        with socket.socket(socket.AF_UNIX) as door:
-            door.bind(self.address)
-            door.listen(64)
+        self.address = f"{self._directory.name}/socket"
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(self.address)
+            listener.listen(64)
             tests = str(Path(__file__).resolve().parents[1])
-            command = [sys.executable, "-m", "harness.warm_programs", str(door.fileno())]
-            self._process = subprocess.Popen(command, pass_fds=[door.fileno()], stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": tests})
+            command = [sys.executable, "-m", "harness.warm_programs", str(listener.fileno())]
+            self._process = subprocess.Popen(command, pass_fds=[listener.fileno()], stdin=subprocess.PIPE, env={**os.environ, "PYTHONPATH": tests})
         atexit.register(self._stop)
 
     def _stop(self) -> None:
@@ -83,7 +83,7 @@ def run(
         return code, out, err
 
 
-def _serve(door: socket.socket) -> None:
+def _serve(listener: socket.socket) -> None:
     for package in map(importlib.import_module, _PACKAGES):
         for found in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             if not found.name.endswith(".__main__"):  # which may begin at once
@@ -94,12 +94,12 @@ def _serve(door: socket.socket) -> None:
     gc.freeze()
     running: dict[int, tuple[int, socket.socket]] = {}  # by pidfd
     while True:
-        readable, _, _ = select.select([sys.stdin, door, *running, *(connection for _, connection in running.values())], [], [])
+        readable, _, _ = select.select([sys.stdin, listener, *running, *(connection for _, connection in running.values())], [], [])
         if sys.stdin in readable:  # who started this process is gone, however it ended
             return
         for ended in readable:
-            if ended is door:
-                connection, _ = door.accept()
+            if ended is listener:
+                connection, _ = listener.accept()
                 pid = _start(connection)
                 running[descriptors.pidfd_open(pid)] = pid, connection
             elif isinstance(ended, int):

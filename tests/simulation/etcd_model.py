@@ -107,7 +107,7 @@ class Model:
     # Applying
 
     def apply(self, entry: Entry, now: float) -> bool:
-        """The next committed entry, or one that is known: then it must be the same. Answers whether it is new."""
+        """The next committed entry, or one that is known: then it must be the same. Returns whether it is new."""
         known = self.entries.get(entry.index)
         if known is not None:
             if known != entry:
@@ -270,7 +270,7 @@ class Model:
             self._check_events(at, [(pair.key, None) for pair in gone])
 
     def check_txn(self, request: pb.TxnRequest, answer: pb.TxnResponse) -> bool:
-        """Answers whether it changed anything."""
+        """Returns whether it changed anything."""
         at = answer.header.revision
         operations = request.success if answer.succeeded else request.failure
         changes = any(each.HasField("request_put") for each in operations) or any(

@@ -55,7 +55,7 @@ class Scheduler:
             loop.paused_until = loop.asleep_until = self.now
 
     def step(self, until: float) -> "ProcessLoop | bool | None":
-        """The next thing that is due before `until`: answers the loop it belonged to (None: the world), False when there is none."""
+        """The next thing that is due before `until`: returns the loop it belonged to (None: the world), False when there is none."""
         heap = self._heap
         while heap:
             if heap[0][0] > until:

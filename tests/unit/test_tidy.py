@@ -45,7 +45,7 @@ BANS = {
 PRINTERS = re.compile(
     r"^(cli|cluster/progress|tools/(snapshots|ui/app|doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/cli|runtime/(crictl|launcher|stand_ins/.*)|init/(power_commands|hostnamectl|systemctl|unit_file_commands|journalctl|service|__main__|spawn)|component_base/run|machines/(packages/apt|ssh|scp))(/|\.py$|$)"
 )
-# Somebody's home, or the folder this checkout happens to be in.
+# Somebody's home, or the directory this checkout happens to be in.
 MACHINE_SPECIFIC = re.compile(rf"(?<!\w)(/home/[a-z]\w*/|/root/\.(cache|local|pyenv)|/Users/|{re.escape(str(ROOT.resolve()))}/)")
 
 

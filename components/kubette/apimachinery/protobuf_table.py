@@ -1,6 +1,6 @@
 """Makes `protobuf_fields.json`, the facts that reading and writing Protobuf need, from the struct tags of upstream's Go types.
 
-Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... > protobuf_fields.json`, with a folder for each
+Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... > protobuf_fields.json`, with a directory for each
 release, the newest first, that holds working trees of `api`, `apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io`
 does). Upstream gives no number of a field twice, so one table serves all releases.
 

@@ -12,7 +12,7 @@ from kubette.machines import layout, spec
 from kubette.oci import network
 
 
-def announce(place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
+def announce(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
     """Add the cluster's context to the user's kubeconfig, and print the next steps."""
     config = kubeconfig_file.default_path(dict(os.environ))
     programs = {
@@ -25,7 +25,7 @@ def announce(place: layout.Layout, cluster: spec.Cluster, progress: Progress) ->
         print(*next_steps.by_hand(cluster, typed), sep="\n")
         return
     before = kubeconfig_file.current_context(dict(os.environ))
-    kubeconfig_file.add(config, kubeconfig_file.read(place.kubeconfig))
+    kubeconfig_file.add(config, kubeconfig_file.read(cluster_dir.kubeconfig))
     progress.say(f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context "{cluster.context}" is in {config}.')
     if before not in ("", cluster.context):
         progress.say(f'kubectl was switched to it from context "{before}"; to go back: {typed("kubectl")} config use-context {shlex.quote(before)}')
@@ -33,5 +33,5 @@ def announce(place: layout.Layout, cluster: spec.Cluster, progress: Progress) ->
         progress.say(notice)
     progress.say("Try next:\n")
     print(*next_steps.of_cluster(cluster, typed), sep="\n")
-    for complaint in surroundings.complaints(status.read(place)):
+    for complaint in surroundings.complaints(status.read(cluster_dir)):
         progress.say(f"warning: {complaint}")

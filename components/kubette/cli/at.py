@@ -47,8 +47,8 @@ def run(options: common_flags.ClusterOptions) -> int:
     for found in filter(None, map(_LEADS_ELSEWHERE.fullmatch, words)):
         raise FlagError(f"{found[1] or found[2]} has no meaning here: the past is shown to the administrator of the cluster that --name names")
     spec.check_name(options.name)
-    place = layout.of(options.name)
-    client.Control(place).close()  # it says so when the cluster does not run
+    cluster_dir = layout.of(options.name)
+    client.Control(cluster_dir).close()  # it says so when the cluster does not run
     from kubette.tools.at import kubectl
 
-    return asyncio.run(kubectl.run(place, int(revision), words))
+    return asyncio.run(kubectl.run(cluster_dir, int(revision), words))

@@ -31,11 +31,11 @@ def run(options: Options) -> int:
     common_flags.check_output(options.output)
     if unknown := [number for number in numbers if not any(one.is_under(number) for one in benchmark.CHECKS)]:
         raise FlagError(f'no check or section has the number "{unknown[0]}"')
-    place = Cluster.open(options.name).place
-    cluster = place.load()
-    if not place.is_running():
+    cluster_dir = Cluster.open(options.name).cluster_dir
+    cluster = cluster_dir.load()
+    if not cluster_dir.is_running():
         raise CommandError(f'cannot audit cluster "{options.name}": it is stopped, and it is its processes that are judged')
-    facts = gather.gather(place, cluster)
+    facts = gather.gather(cluster_dir, cluster)
     results = check.examine(facts, [one for one in benchmark.CHECKS if not numbers or any(map(one.is_under, numbers))])
     if options.output == "json":
         print(json.dumps(report.document(options.name, results, facts.unexamined), indent=2))

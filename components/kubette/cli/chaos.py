@@ -31,7 +31,7 @@ def run(options: Options) -> int:
     chaos = Cluster.open(options.name).chaos
     if options.verb == "list":
         options.arguments(request.usage("list"), 0, 0)
-        _list(fault_journal.read(chaos.place) if options.all else chaos.in_force(), options)
+        _list(fault_journal.read(chaos.cluster_dir) if options.all else chaos.in_force(), options)
     elif options.verb == "heal":
         if odd := [word for word in options.args if not (word.isascii() and word.isdecimal() and len(word) < 10)]:
             raise FlagError(f'invalid ID "{odd[0]}": kubette chaos list shows the numbers of the faults')
@@ -51,10 +51,10 @@ def _play(chaos: Chaos, options: Options) -> None:
 
     if options.verb == "run":
         (path,) = options.arguments(request.usage("run"), 1, 1)
-        made = player.read(path, chaos.place.load(), options.seed)
+        made = player.read(path, chaos.cluster_dir.load(), options.seed)
     else:
         options.arguments(request.usage("storm"), 0, 0)
-        made = player.storm(chaos.place.load(), options.seed, options.for_s, options.faults, not options.lose_quorum)
+        made = player.storm(chaos.cluster_dir.load(), options.seed, options.for_s, options.faults, not options.lose_quorum)
     if options.dry_run:
         print(json.dumps(plan.document(made), indent=2) if options.output else plan.text(made))
         return

@@ -70,12 +70,12 @@ def _recorded(options: Options) -> Iterator[IO[str]]:
     if min(duration_s, options.settle) <= 0:
         raise FlagError("--for and --settle must be longer than 0s")
     spec.check_name(options.name)
-    place = layout.of(options.name)
-    client.Control(place).close()  # it says why there is no cluster
+    cluster_dir = layout.of(options.name)
+    client.Control(cluster_dir).close()  # it says why there is no cluster
     if options.save:
         _write(Path(options.save), (), "a")  # so that hours are not recorded in vain
-    with tempfile.TemporaryFile("w+", dir=place.root) as file:
-        with recorder.recording(place, recorder.Plan(duration_s, options.settle), file) as errand:
+    with tempfile.TemporaryFile("w+", dir=cluster_dir.root) as file:
+        with recorder.recording(cluster_dir, recorder.Plan(duration_s, options.settle), file) as errand:
             try:
                 print(f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...', file=sys.stderr, flush=True)
                 errand.wait()

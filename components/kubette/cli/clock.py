@@ -50,15 +50,15 @@ def run(options: Options) -> int:
         for machine in clock.step(seconds):
             print(f"warning: the kubelet of {machine} did not renew its certificate on the way, and that has ended now", file=sys.stderr)
     if steps:
-        _warn_of_certificates(cluster.place)
+        _warn_of_certificates(cluster.cluster_dir)
     print(json.dumps(_report(clock), indent=2) if options.output else _text(clock))
     return 0
 
 
-def _warn_of_certificates(place: layout.Layout) -> None:
+def _warn_of_certificates(cluster_dir: layout.Layout) -> None:
     from kubette.cluster.clock import certificates
 
-    if ended := certificates.ended(place):
+    if ended := certificates.ended(cluster_dir):
         print(f"warning: {len(ended)} certificates have ended; renew them as on any cluster, or let the next kubette up do it", file=sys.stderr)
 
 

@@ -38,10 +38,10 @@ def run(options: Options) -> int:
         print(apparmor.profile(interpreter.installed_program("kubette", "kubette").resolve()), end="")
         return 0
     spec.check_name(options.name)
-    place = layout.of(options.name)
-    if options.host or not (place.exists() or "name" in options.changed or layout.clusters()):
+    cluster_dir = layout.of(options.name)
+    if options.host or not (cluster_dir.exists() or "name" in options.changed or layout.clusters()):
         return _check_host(as_json=options.output == "json")
-    findings = finding.examine(gather.gather(place, place.load()), conditions.TABLE)
+    findings = finding.examine(gather.gather(cluster_dir, cluster_dir.load()), conditions.TABLE)
     if options.output == "json":
         print(json.dumps(report.document(options.name, findings), indent=2))
     else:

@@ -42,61 +42,61 @@ def run(options: Options) -> int:
         raise FlagError(f"--wait has no meaning for {verb}")
     spec.check_name(options.name)
     known = library.load()
-    place = session.Session(layout.of(options.name))
+    lab_session = session.Session(layout.of(options.name))
     if verb == "list":
-        return _list(place, known)
-    active = place.state()["active"]
+        return _list(lab_session, known)
+    active = lab_session.state()["active"]
     if not rest and (verb == "start" or not active):
         raise CommandError("no exercise is under way; kubette lab list shows them, kubette lab start NAME begins one")
     name = rest[0] if rest else active
     if name not in known:
         raise CommandError(exercise.unknown(name, known))
     if verb == "start":
-        return _start(place, known[name], active)
+        return _start(lab_session, known[name], active)
     if active and name != active:
         raise CommandError(f'exercise "{active}" is under way, not "{name}"; kubette lab reset {active} gives it up')
     if verb != "reset" and not active:
         raise CommandError(f'exercise "{name}" was not started; kubette lab start {name}')
     verbs = {"hint": _hint, "check": lambda p, e: _check(p, e, options.wait), "solve": _solve, "reset": _reset}
-    return verbs[verb](place, known[name])
+    return verbs[verb](lab_session, known[name])
 
 
-def _list(place: "Session", known: "dict[str, Exercise]") -> int:
+def _list(lab_session: "Session", known: "dict[str, Exercise]") -> int:
     from kubette.stdx.tables import table
 
-    active = place.state()["active"]
+    active = lab_session.state()["active"]
     rows = [("NAME", "ROWS", "STATE", "TITLE")]
     for name, one in known.items():
-        state = "under way" if name == active else "not here" if place.refusal(one) else "-"
+        state = "under way" if name == active else "not here" if lab_session.refusal(one) else "-"
         rows.append((name, ",".join(one.rows), state, one.title))
     print(table(rows))
     return 0
 
 
-def _start(place: "Session", one: "Exercise", active: str) -> int:
+def _start(lab_session: "Session", one: "Exercise", active: str) -> int:
     if active:
         raise CommandError(f'exercise "{active}" is under way; kubette lab check {active} grades it, kubette lab reset {active} gives it up')
-    if refusal := place.refusal(one):
+    if refusal := lab_session.refusal(one):
         raise CommandError(f'exercise "{one.name}" is not for this cluster: {refusal}')
-    place.save(one.name)
-    if failed := place.run(one, "setup"):
+    lab_session.save(one.name)
+    if failed := lab_session.run(one, "setup"):
         raise CommandError(f'the situation of "{one.name}" did not come about; kubette lab reset {one.name} takes it back\n{failed}')
-    if not place.wait(one, bool, SITUATION_WITHIN_S):
+    if not lab_session.wait(one, bool, SITUATION_WITHIN_S):
         raise CommandError(f'the situation of "{one.name}" did not come about: nothing is missing; kubette lab reset {one.name} takes it back')
     print(f"{one.title}\n\n{one.task}\n\nkubette lab hint: a hint ({len(one.hints)} there are); kubette lab check: what is still missing.")
     return 0
 
 
-def _hint(place: "Session", one: "Exercise") -> int:
-    given = place.state()["hints"]
+def _hint(lab_session: "Session", one: "Exercise") -> int:
+    given = lab_session.state()["hints"]
     index = min(given, len(one.hints) - 1)
-    place.save(one.name, min(given + 1, len(one.hints)))
+    lab_session.save(one.name, min(given + 1, len(one.hints)))
     print(f"hint {index + 1} of {len(one.hints)}: {one.hints[index]}")
     return 0
 
 
-def _check(place: "Session", one: "Exercise", wait_s: float) -> int:
-    return _grade(one, place.wait(one, lambda seen: not seen, wait_s))
+def _check(lab_session: "Session", one: "Exercise", wait_s: float) -> int:
+    return _grade(one, lab_session.wait(one, lambda seen: not seen, wait_s))
 
 
 def _grade(one: "Exercise", missing: list[str]) -> int:
@@ -109,15 +109,15 @@ def _grade(one: "Exercise", missing: list[str]) -> int:
     return 0
 
 
-def _solve(place: "Session", one: "Exercise") -> int:
-    if failed := place.run(one, "solve", lambda text: print(text, end="", flush=True)):
+def _solve(lab_session: "Session", one: "Exercise") -> int:
+    if failed := lab_session.run(one, "solve", lambda text: print(text, end="", flush=True)):
         raise CommandError(f'the solution of "{one.name}" ended at a line that failed\n{failed}')
-    return _grade(one, place.wait(one, lambda seen: not seen, SOLVED_WITHIN_S))
+    return _grade(one, lab_session.wait(one, lambda seen: not seen, SOLVED_WITHIN_S))
 
 
-def _reset(place: "Session", one: "Exercise") -> int:
-    failed = place.run(one, "reset")
-    place.save("")
+def _reset(lab_session: "Session", one: "Exercise") -> int:
+    failed = lab_session.run(one, "reset")
+    lab_session.save("")
     if failed:
         again = f"kubette lab reset {one.name} tries again, kubette doctor says what is wrong with the cluster"
         raise CommandError(f'the reset of "{one.name}" did not take everything back; {again}\n{failed}')

@@ -16,7 +16,7 @@ def run(options: BaseOptions) -> int:
     rows = [("NAME", "STATUS", "CONTROL-PLANES", "WORKERS", "VERSION", "API")]
     for cluster in Cluster.list():
         state = "Running" if cluster.is_running else "Stopped"
-        stored = cluster.place.load()
+        stored = cluster.cluster_dir.load()
         counts = str(len(stored.control_planes)), str(len(stored.workers))
         rows.append((stored.name, state, *counts, stored.kubernetes_version, cluster.server))
     print(table(rows) if len(rows) > 1 else "No clusters found; start one with: kubette up")

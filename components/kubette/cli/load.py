@@ -28,7 +28,7 @@ def run(options: Options) -> int:
         raise FlagError(f'invalid argument "{options.tag}" for "--tag" flag: {error}') from error
     cluster = Cluster.open(options.name)
     for path in paths:
-        for image in images.load(cluster.place, sys.stdin.buffer if path == "-" else Path(path), tag):
+        for image in images.load(cluster.cluster_dir, sys.stdin.buffer if path == "-" else Path(path), tag):
             for warning in image.warnings:
                 print(f"Warning: {warning}", file=sys.stderr)
             for name in image.names:

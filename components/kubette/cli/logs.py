@@ -22,9 +22,9 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     machine, *unit = common_flags.arguments(options, "kubette logs MACHINE [UNIT]", 1, 2)
-    place = Cluster.open(options.name).place
-    place.load().machine(machine)
-    root = place.machine_root(machine)
+    cluster_dir = Cluster.open(options.name).cluster_dir
+    cluster_dir.load().machine(machine)
+    root = cluster_dir.machine_root(machine)
     if not (root / "var/log/journal").is_dir():
         raise CommandError(f'machine "{machine}" was never started')
     return subprocess.run(journal.command(root, "".join(unit), options.tail, options.follow), check=False).returncode

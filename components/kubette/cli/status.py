@@ -23,8 +23,8 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
     opened = Cluster.open(options.name)
-    place = opened.place
-    cluster = place.load()
+    cluster_dir = opened.cluster_dir
+    cluster = cluster_dir.load()
     status = opened.status()
     if options.output == "json":
         print(json.dumps(status, indent=2))
@@ -40,9 +40,9 @@ def run(options: Options) -> int:
     print(surroundings.network(cluster, status))
     for complaint in surroundings.complaints(status):
         print(complaint)
-    for fault in fault_journal.in_force(place):
+    for fault in fault_journal.in_force(cluster_dir):
         print(f"fault {fault['id']} is in force: {fault['command']}")
-    if refusal := next((user.no_overlay for user in image_users.of(place) if user.no_overlay), ""):
+    if refusal := next((user.no_overlay for user in image_users.of(cluster_dir) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0
 

@@ -29,11 +29,11 @@ def run(options: Options) -> int:
     common_flags.check_output(options.output)
     (target,) = common_flags.arguments(options, USAGE, 1, 1)
     kind, name = gather.parse_target(target)
-    place = Cluster.open(options.name).place
-    cluster = place.load()
-    if not place.is_running():
+    cluster_dir = Cluster.open(options.name).cluster_dir
+    cluster = cluster_dir.load()
+    if not cluster_dir.is_running():
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
-    records = gather.records(place, cluster, kind, options.namespace, name)
+    records = gather.records(cluster_dir, cluster, kind, options.namespace, name)
     try:
         steps = story.tell(records)
     except story.MissingRecords as error:

@@ -23,9 +23,9 @@ def run(options: Options) -> int:
 
     if not 0 <= options.port <= 65535:
         raise FlagError(f"--port must be between 0 and 65535, got {options.port}")
-    place = Cluster.open(options.name).place
-    cluster = place.load()
+    cluster_dir = Cluster.open(options.name).cluster_dir
+    cluster = cluster_dir.load()
     with MachineSockets() as sockets:  # it forks: before there are threads, and while this process is small
         from kubette.tools.ui import app
 
-        return app.run(place, cluster, sockets, options.port, options.open)
+        return app.run(cluster_dir, cluster, sockets, options.port, options.open)

@@ -32,7 +32,7 @@ def run(options: Options) -> int:
     cluster = Cluster.open(options.name)
     if not cluster.is_running:
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
-    answer = why.explain(cluster.place, options.namespace, name)
+    answer = why.explain(cluster.cluster_dir, options.namespace, name)
     print(json.dumps(answer, indent=2) if options.output == "json" else why.render(answer, options.output == "wide"))
     return 0
 

@@ -1,4 +1,4 @@
-"""Whose certificates a component's port takes: those of the authorities that its flags name, and where they name none, of those that the API server
+"""Whose certificates a component's port takes: those of the CAs that its flags name, and where they name none, of those that the API server
 publishes in the config map `kube-system/extension-apiserver-authentication` (apiserver's DelegatingAuthenticationOptions).
 """
 
@@ -48,7 +48,7 @@ class RequestHeader:
 
 
 class ClientCertificates:
-    """The authorities of the moment, and in `context` the TLS that verifies by them. Raises ssl.SSLError for a text that holds no certificate."""
+    """The CAs of the moment, and in `context` the TLS that verifies by them. Raises ssl.SSLError for a text that holds no certificate."""
 
     def __init__(self, new_context: Callable[[], ssl.SSLContext], authorities: str = "", proxy: RequestHeader | None = None) -> None:
         self._new_context = new_context
@@ -56,7 +56,7 @@ class ClientCertificates:
         self._trust(authorities, proxy)
 
     def _trust(self, authorities: str, proxy: RequestHeader | None) -> None:
-        # A context cannot forget an authority, so each change makes a new one.
+        # A context cannot forget a CA, so each change makes a new one.
         context = self._new_context()
         of_proxies = proxy.authorities if proxy else ""
         for bundle in filter(None, (authorities, of_proxies)):
@@ -76,7 +76,7 @@ class ClientCertificates:
             return None
         if self._proxy is not None and issuer in self._proxy_issuers:
             return self._proxy.user(owner, headers) or (owner if issuer in self._issuers else None)
-        # An older connection was verified by authorities that may have been withdrawn since.
+        # An older connection was verified by CAs that may have been withdrawn since.
         return owner if connection.context is self.context or issuer in self._issuers else None
 
     async def follow(self, client: Client) -> None:

@@ -151,7 +151,7 @@ class Controller:
             self._wake.set()
 
     def _report(self, key: str, error: Exception, delay_s: float) -> None:
-        # A conflict means that the cache was behind: normal life. What is neither an answer nor a network failure is a bug.
+        # A conflict means that the cache was behind: normal life. What is neither a response nor a network failure is a bug.
         # So is a namespace that goes away while its objects are still being looked after.
         if isinstance(error, NotYetError):
             log.v(4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3))

@@ -12,7 +12,7 @@ _AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryL
 
 @dataclass(slots=True)
 class Discovery:
-    """The answer: resources, and the group-versions that could not be asked (a dead aggregated API)."""
+    """The response: resources, and the group-versions that could not be asked (a dead aggregated API)."""
 
     resources: list[Discovered] = field(default_factory=list)
     failed: dict[str, str] = field(default_factory=dict)

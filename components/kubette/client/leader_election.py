@@ -112,7 +112,7 @@ class LeaderElector:
         self._rng = rng or random.Random()
         self._observed = Observation()
         self._lease: dict[str, Any] | None = None
-        self._errors = 0  # since the API server last gave an answer to go by
+        self._errors = 0  # since the API server last gave a response to go by
         self.is_leader = False
         self.on_new_leader: Callable[[str], None] | None = None
 
@@ -145,7 +145,7 @@ class LeaderElector:
                 break
             delay_s = self._config.retry_period_s * (1 + _SPREAD * self._rng.random())
             if self._errors:
-                # The retry period is for a lease that another holds. An API server that does not answer, as while it starts beside us, is asked sooner.
+                # The retry period is for a lease that another holds. An API server that does not respond, as while it starts beside us, is asked sooner.
                 delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
             elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
                 # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.

@@ -60,7 +60,7 @@ class Reflector:
         self._metadata_only = metadata_only
         self._rng = rng or random.Random()
         self.resource_version = ""
-        self._connected = False  # the last watch got an answer
+        self._connected = False  # the last watch got a response
 
     async def run(self) -> None:
         """Follow the resource until cancelled; every failure is logged, waited for and tried again."""
@@ -106,7 +106,7 @@ class Reflector:
         self.resource_version = version
 
     async def _watch(self) -> bool:
-        """Apply events until the server ends the watch; answers whether it brought any."""
+        """Apply events until the server ends the watch; returns whether it brought any."""
         timeout_s = WATCH_TIMEOUT_S_MIN * (1 + self._rng.random())
         seen = self._connected = False
         started = asyncio.get_running_loop().time()

@@ -21,6 +21,6 @@ class RequestMetrics:
         )
 
     def answered(self, host: str, method: str, code: str, seconds: float) -> None:
-        """A request is over, or its answer has begun."""
+        """A request is over, or its response has begun."""
         self._total.inc(code, host, method)
         self._duration.observe(seconds, host, method)

@@ -5,7 +5,7 @@
         async with client.watch(resources.PODS, resource_version=...) as events:
             async for kind, obj in events: ...
 
-A `Status` from the server is raised as `apimachinery.status.ApiError`; no answer is `TransportError`. There is no client-side rate limit:
+A `Status` from the server is raised as `apimachinery.status.ApiError`; no response is `TransportError`. There is no client-side rate limit:
 the server's priority and fairness decides, and a 429 is retried after the time it asks for.
 """
 
@@ -259,7 +259,7 @@ class Client:
         timeout_s: float = 0,
         accept: str = "",
     ) -> Object:
-        """Any request whose answer is JSON. Retries what the server asks to retry, and reads that lost their connection."""
+        """Any request whose response is JSON. Retries what the server asks to retry, and reads that lost their connection."""
         raw = await self.request_bytes(method, path, params, body, content_type=content_type, timeout_s=timeout_s, accept=accept)
         if not raw:
             return {}
@@ -280,7 +280,7 @@ class Client:
         timeout_s: float = 0,
         accept: str = "",
     ) -> bytes:
-        """The body of the answer as it came (`/healthz`, `/metrics`, logs)."""
+        """The body of the response as it came (`/healthz`, `/metrics`, logs)."""
         data = None if body is None else body if isinstance(body, bytes) else orjson.dumps(body, option=orjson.OPT_NON_STR_KEYS)
         headers = await self._headers(content_type if data is not None else "", accept)
         attempt = 0
@@ -376,7 +376,7 @@ def _decode_event(line: bytes) -> tuple[str, Object]:
 
 
 def api_error(code: int, raw: bytes, method: str = "") -> ApiError:
-    """The error an answer stands for: its Status, or one made from a code and a text (a proxy, an old server)."""
+    """The error a response stands for: its Status, or one made from a code and a text (a proxy, an old server)."""
     try:
         body = orjson.loads(raw)
     except orjson.JSONDecodeError:

@@ -72,7 +72,7 @@ class Store:
                 self._indexes[name].setdefault(value, {})[key] = None
 
     def put(self, obj: Object) -> Object | None:
-        """Insert or replace; answers what was there before."""
+        """Insert or replace; returns what was there before."""
         key = key_of(obj)
         old = self._objects.get(key)
         self._objects[key] = obj
@@ -86,7 +86,7 @@ class Store:
         return old
 
     def remove(self, key: str) -> Object | None:
-        """Remove; answers what was there."""
+        """Remove; returns what was there."""
         old = self._objects.pop(key, None)
         if old is not None:
             for name, function in self._index_functions.items():

@@ -33,7 +33,7 @@ _RESENT_WRITES = frozenset({"PUT", "DELETE"})  # what aiohttp takes for harmless
 
 
 class TransportError(Exception):
-    """No answer came. `definite`: the request surely had no effect."""
+    """No response came. `definite`: the request surely had no effect."""
 
     def __init__(self, message: str, definite: bool) -> None:
         super().__init__(message)

@@ -59,7 +59,7 @@ class WorkQueue:
         heapq.heappush(self._heap, (due, key))
 
     def add_rate_limited(self, key: str, now: float) -> float:
-        """Add after the back-off for one more failure; answers the delay in seconds."""
+        """Add after the back-off for one more failure; returns the delay in seconds."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         delay_s = self._backoff.delay(failures)

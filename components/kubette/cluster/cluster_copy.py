@@ -1,4 +1,4 @@
-"""One cluster's folder made from another's. To the copy it is as if all its machines had lost power in the same instant."""
+"""One cluster's directory made from another's. To the copy it is as if all its machines had lost power in the same instant."""
 
 import contextlib
 import dataclasses
@@ -12,7 +12,7 @@ from pathlib import Path
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, image_users, layout, namespaces, spec, standstill
 from kubette.machines.tree_copy import TreeCopy
-from kubette.oci import door, errors, index, layers, store
+from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
 
 _COPIED = ("machines", "clock")  # the rest is made at each start, or is the original's own past: its logs, backups and faults
@@ -20,7 +20,7 @@ _STAGE = "copying"
 
 
 def copy(source: layout.Layout, target: layout.Layout) -> spec.Cluster:
-    """Fills `target`, an existing folder, but for its cluster.json, which is answered. The process must have one thread. Raises CommandError."""
+    """Fills `target`, an existing directory, but for its cluster.json, which is answered. The process must have one thread. Raises CommandError."""
     cluster = dataclasses.replace(source.load(), name=target.root.name)
     complaints, complain = os.pipe()
     parent = os.getpid()
@@ -104,13 +104,13 @@ def _stage(target: layout.Layout) -> Iterator[Path]:
         shutil.rmtree(stage, ignore_errors=True)
 
 
-def _tell_apart(place: layout.Layout, image_store: Path) -> None:
+def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:
     """The store of images knows machines by their id: under the same one, an image removed from the copy would leave the original too."""
     heirs = {}
-    for root, user in zip(sorted(place.root.glob("machines/*")), image_users.of(place), strict=True):
+    for root, user in zip(sorted(cluster_dir.root.glob("machines/*")), image_users.of(cluster_dir), strict=True):
         if user.id:
             heirs[uuid.uuid4().hex] = user.id
-            files.write_atomic(Path(layers.inside(str(root), door.MACHINE_ID)), f"{next(reversed(heirs))}\n", 0o444)
+            files.write_atomic(Path(layers.inside(str(root), store_protocol.MACHINE_ID)), f"{next(reversed(heirs))}\n", 0o444)
     if index.read(image_store).machines.keys() & heirs.values():
         with store.Store(image_store).editing() as contents:
             contents.machines.update({new: dict(contents.machines[old]) for new, old in heirs.items() if old in contents.machines})

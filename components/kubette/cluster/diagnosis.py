@@ -20,19 +20,19 @@ DEATH_SEEN_S = 1.0
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
-def first_failure(place: layout.Layout, cluster: spec.Cluster) -> tuple[str, list[str]]:
+def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[str, list[str]]:
     """The component, and its last log lines; ("", []) when nothing looks broken."""
     try:
-        with client.Control(place) as control:
+        with client.Control(cluster_dir) as control:
             states = {m["name"]: m for m in control.status()["machines"]}
     except client.ControlError as error:
-        return f"the cluster's supervisor ({error})", tail(place.supervisor_log)
+        return f"the cluster's supervisor ({error})", tail(cluster_dir.supervisor_log)
     for machine in cluster.machines:
         state = states[machine.name]
         if state["state"] not in ("running", "starting"):
-            return f"machine {machine.name} is {state['state']} ({state['reason']})", tail(place.console_log(machine.name))
+            return f"machine {machine.name} is {state['state']} ({state['reason']})", tail(cluster_dir.console_log(machine.name))
     for machine in cluster.machines:
-        root = place.machine_root(machine.name)
+        root = cluster_dir.machine_root(machine.name)
         if cluster.style == "systemd":
             for unit in hard_way_files.units_of(machine):
                 lines = journal.tail(root, unit)
@@ -56,15 +56,15 @@ def first_failure(place: layout.Layout, cluster: spec.Cluster) -> tuple[str, lis
     return "", []
 
 
-def explain(place: layout.Layout, cluster: spec.Cluster, error: PhaseError) -> PhaseError:
+def explain(cluster_dir: layout.Layout, cluster: spec.Cluster, error: PhaseError) -> PhaseError:
     """The error with the first failed component in it, where one is found."""
     if any("[ERROR " in line for line in error.tail):
         return error  # kubeadm's preflight checks: nothing has been started yet that could have failed
-    component, lines = first_failure(place, cluster)
+    component, lines = first_failure(cluster_dir, cluster)
     deadline = SYSTEM_CLOCK.monotonic() + DEATH_SEEN_S
     while not component and error.killed and SYSTEM_CLOCK.monotonic() < deadline:
         time.sleep(DEATH_SEEN_S / 10)
-        component, lines = first_failure(place, cluster)
+        component, lines = first_failure(cluster_dir, cluster)
     if not component:
         return error
     return PhaseError(component, f"{error}; the first component that failed is {component}", lines or error.tail)

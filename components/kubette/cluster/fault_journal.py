@@ -1,4 +1,4 @@
-"""`chaos/journal.jsonl` in a cluster's folder: a line for every fault that hit, and one for its healing.
+"""`chaos/journal.jsonl` in a cluster's directory: a line for every fault that hit, and one for its healing.
 
 A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and `proof`. `boot` tells one run of the
 cluster from the next, and `memo` is what healing needs to know. Only the daemon writes.
@@ -20,18 +20,18 @@ DAEMON_END_TIMEOUT_S = 10.0
 BYTES_MAX = 8 << 20  # some ten thousand faults
 
 
-def folder(place: layout.Layout) -> Path:
-    return place.root / "chaos"
+def folder(cluster_dir: layout.Layout) -> Path:
+    return cluster_dir.root / "chaos"
 
 
-def path(place: layout.Layout) -> Path:
-    return folder(place) / "journal.jsonl"
+def path(cluster_dir: layout.Layout) -> Path:
+    return folder(cluster_dir) / "journal.jsonl"
 
 
-def read(place: layout.Layout) -> list[Record]:
+def read(cluster_dir: layout.Layout) -> list[Record]:
     """Oldest first; without a line that a full disk or a kill has torn."""
     try:
-        lines = path(place).read_bytes().splitlines()
+        lines = path(cluster_dir).read_bytes().splitlines()
     except FileNotFoundError:
         return []
     records = []
@@ -45,15 +45,15 @@ def read(place: layout.Layout) -> list[Record]:
     return records
 
 
-def append(place: layout.Layout, record: Record) -> None:
-    with path(place).open("a") as file:
+def append(cluster_dir: layout.Layout, record: Record) -> None:
+    with path(cluster_dir).open("a") as file:
         file.write(json.dumps(record) + "\n")
 
 
-def shorten(place: layout.Layout) -> None:
+def shorten(cluster_dir: layout.Layout) -> None:
     """One that is too long loses its older half."""
-    if path(place).exists() and path(place).stat().st_size > BYTES_MAX:
-        files.write_atomic(path(place), path(place).read_bytes()[-BYTES_MAX // 2 :].partition(b"\n")[2])
+    if path(cluster_dir).exists() and path(cluster_dir).stat().st_size > BYTES_MAX:
+        files.write_atomic(path(cluster_dir), path(cluster_dir).read_bytes()[-BYTES_MAX // 2 :].partition(b"\n")[2])
 
 
 def boot_of(supervisor_pid: int) -> str:
@@ -65,33 +65,33 @@ def boot_of(supervisor_pid: int) -> str:
     return f"{supervisor_pid}:{fields[19] if fields else 0}"
 
 
-def in_force(place: layout.Layout) -> list[Record]:
+def in_force(cluster_dir: layout.Layout) -> list[Record]:
     """The hits that are not healed. No fault outlasts its cluster's power."""
-    records = read(place)
+    records = read(cluster_dir)
     healed = {record["id"] for record in records if record["event"] == HEALED}
     unhealed = [record for record in records if record["id"] not in healed]
-    if not unhealed or not place.is_running():
+    if not unhealed or not cluster_dir.is_running():
         return []
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         boot = boot_of(control.status()["pid"])
     return [record for record in unhealed if record.get("boot") == boot]
 
 
-def daemon_socket(place: layout.Layout) -> Path:
-    return folder(place) / "keeper.sock"  # Daemons of earlier releases may still be listening there.
+def daemon_socket(cluster_dir: layout.Layout) -> Path:
+    return folder(cluster_dir) / "keeper.sock"  # Daemons of earlier releases may still be listening there.
 
 
-def daemon_lock(place: layout.Layout) -> Path:
+def daemon_lock(cluster_dir: layout.Layout) -> Path:
     """Locked as long as the daemon lives."""
-    return folder(place) / "lock"
+    return folder(cluster_dir) / "lock"
 
 
-def wait_for_daemon(place: layout.Layout) -> None:
+def wait_for_daemon(cluster_dir: layout.Layout) -> None:
     """Of a cluster that went down: it takes its faults off the disk and writes their last lines."""
 
     def is_gone() -> bool:
         try:
-            with daemon_lock(place).open() as lock:
+            with daemon_lock(cluster_dir).open() as lock:
                 fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except OSError as error:
             return not isinstance(error, BlockingIOError)

@@ -18,7 +18,7 @@ PORTS_TRIED_MAX = 100
 
 
 def check_folder(folder: Path) -> None:
-    """The state's folder can be written and there is room for a cluster."""
+    """The state's directory can be written and there is room for a cluster."""
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
@@ -66,7 +66,7 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool) -> socket.socket:
 
 def reserve_port_after(port: int) -> socket.socket:
     """The next free one that no stopped cluster will ask for either; failing that, any."""
-    remembered = {place.load().api_port for place in layout.clusters()}
+    remembered = {cluster_dir.load().api_port for cluster_dir in layout.clusters()}
     for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
         if candidate not in remembered:
             with contextlib.suppress(OSError):
@@ -95,7 +95,7 @@ def _listen(port: int) -> socket.socket:
 
 
 def _ports_of_others(name: str) -> set[int]:
-    return {place.load().api_port for place in layout.clusters() if place.root.name != name and place.is_running()}
+    return {cluster_dir.load().api_port for cluster_dir in layout.clusters() if cluster_dir.root.name != name and cluster_dir.is_running()}
 
 
 def _user_of(port: int) -> str:

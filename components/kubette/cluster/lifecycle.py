@@ -96,28 +96,28 @@ def fork(
         return boot(cluster_dir, cluster, hollow, api_socket, progress, purge_on_failure=True)
 
 
-def stop(place: layout.Layout, timeout_s: float | None = None) -> bool:
+def stop(cluster_dir: layout.Layout, timeout_s: float | None = None) -> bool:
     """Power off a cluster and wait until its supervisor has exited. Return whether it was running."""
-    was_running = place.is_running()
+    was_running = cluster_dir.is_running()
     if was_running:
         try:
-            with client.Control(place) as control:
+            with client.Control(cluster_dir) as control:
                 pidfd = descriptors.pidfd_open(control.status()["pid"])
                 control.call("Shutdown", timeout=power.DOWN_TIMEOUT_S if timeout_s is None else timeout_s)
         except ProcessLookupError:
             return was_running
         except client.ControlError:
-            if place.is_running():
+            if cluster_dir.is_running():
                 raise
-            return stop(place)  # The supervisor has exited by itself meanwhile, so only its leftovers remain.
+            return stop(cluster_dir)  # The supervisor has exited by itself meanwhile, so only its leftovers remain.
         ended, _, _ = select.select([pidfd], [], [], END_TIMEOUT_S)
         os.close(pidfd)
         if not ended:
-            raise CommandError(f'the supervisor of cluster "{place.root.name}" did not end')
-    fault_journal.wait_for_daemon(place)  # It undoes faults on the disks, which must not race with a purge.
-    place.control_socket.unlink(missing_ok=True)  # A killed supervisor leaves it behind.
-    cgroups.remove_leftovers(place.root.name)
-    clocks.calm(place)
+            raise CommandError(f'the supervisor of cluster "{cluster_dir.root.name}" did not end')
+    fault_journal.wait_for_daemon(cluster_dir)  # It undoes faults on the disks, which must not race with a purge.
+    cluster_dir.control_socket.unlink(missing_ok=True)  # A killed supervisor leaves it behind.
+    cgroups.remove_leftovers(cluster_dir.root.name)
+    clocks.calm(cluster_dir)
     return was_running
 
 
@@ -128,18 +128,18 @@ def delete(cluster_dir: layout.Layout) -> None:
         purge(cluster_dir)
 
 
-def purge(place: layout.Layout) -> None:
+def purge(cluster_dir: layout.Layout) -> None:
     """Remove all data of a stopped cluster."""
-    remove_tree(place)
+    remove_tree(cluster_dir)
     if not layout.clusters():
         with contextlib.suppress(OSError):  # Images stay, but an empty directory need not.
-            place.image_store.rmdir()
+            cluster_dir.image_store.rmdir()
 
 
-def remove_tree(place: layout.Layout) -> None:
+def remove_tree(cluster_dir: layout.Layout) -> None:
     """Remove a cluster's directory."""
     if os.geteuid() == 0:
-        shutil.rmtree(place.root)
+        shutil.rmtree(cluster_dir.root)
         return
     # Pods may have left files of subordinate users, which only root of the user namespace can remove.
     child = os.fork()
@@ -147,12 +147,12 @@ def remove_tree(place: layout.Layout) -> None:
         code = 1
         try:
             namespaces.enter_user_namespace()
-            shutil.rmtree(place.root)
+            shutil.rmtree(cluster_dir.root)
             code = 0
         finally:
             os._exit(code)
-    if os.waitpid(child, 0)[1] != 0 and place.root.exists():
-        raise CommandError(f"cannot remove {place.root}")
+    if os.waitpid(child, 0)[1] != 0 and cluster_dir.root.exists():
+        raise CommandError(f"cannot remove {cluster_dir.root}")
 
 
 def resolve(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
@@ -203,7 +203,7 @@ def _prepared(
 
 
 def boot(
-    place: layout.Layout,
+    cluster_dir: layout.Layout,
     cluster: spec.Cluster,
     hollow: "hollow_nodes.Wanted",
     api_socket: socket.socket,
@@ -216,29 +216,29 @@ def boot(
     from kubette.cluster.provision import hollow_nodes, styles
 
     cluster = dataclasses.replace(cluster, api_port=api_socket.getsockname()[1])
-    bring_up = styles.STYLES[cluster.style](place, cluster, progress)
+    bring_up = styles.STYLES[cluster.style](cluster_dir, cluster, progress)
     try:
-        place.save(cluster)
-        clock_start.renew_certificates(place, cluster, progress)
+        cluster_dir.save(cluster)
+        clock_start.renew_certificates(cluster_dir, cluster, progress)
         bring_up.run(api_socket)
-        hollow_nodes.bring_up(place, bring_up.cluster, hollow, progress)
+        hollow_nodes.bring_up(cluster_dir, bring_up.cluster, hollow, progress)
     except (KeyboardInterrupt, Exception) as error:
         if isinstance(error, PhaseError):
-            error = diagnosis.explain(place, bring_up.cluster, error)
-        _clean_up(place, purge_on_failure, progress)
+            error = diagnosis.explain(cluster_dir, bring_up.cluster, error)
+        _clean_up(cluster_dir, purge_on_failure, progress)
         raise error from None
     return bring_up.cluster
 
 
 @contextlib.contextmanager
-def locked(place: layout.Layout) -> Iterator[None]:
+def locked(cluster_dir: layout.Layout) -> Iterator[None]:
     """Keep others from starting or copying a cluster. They are refused, not made to wait."""
-    fd = os.open(place.root / "up.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    fd = os.open(cluster_dir.root / "up.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         os.close(fd)
-        raise CommandError(f'cluster "{place.root.name}" is being started by another kubette up, or copied') from None
+        raise CommandError(f'cluster "{cluster_dir.root.name}" is being started by another kubette up, or copied') from None
     try:
         yield
     finally:

@@ -21,7 +21,7 @@ class ProtocolError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Head:
-    """Of a request or an answer."""
+    """Of a request or a response."""
 
     headers: Headers
 
@@ -46,7 +46,7 @@ class AnswerHead(Head):
 
 
 class _Side:
-    """One request and its answer. Methods raise OSError and ProtocolError; the caller sets the time limit."""
+    """One request and its response. Methods raise OSError and ProtocolError; the caller sets the time limit."""
 
     def __init__(self, role: Any, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.reader = reader
@@ -120,7 +120,7 @@ class Asking(_Side):
         return await self.answer()
 
     def may_ask_again(self) -> bool:
-        """Whether the answer was read to its end and neither side wants to close; if so the next request may begin."""
+        """Whether the response was read to its end and neither side wants to close; if so the next request may begin."""
         if self._http.our_state is not h11.DONE or self._http.their_state is not h11.DONE:
             return False
         self._http.start_next_cycle()
@@ -143,7 +143,7 @@ class Answering(_Side):
         return RequestHead(_decoded(event), event.method.decode(), event.target.decode())
 
     async def answer(self, status: int, headers: Iterable[tuple[str, str]], body: bytes = b"") -> None:
-        """The whole answer; after a 101 the connection is the caller's."""
+        """The whole response; after a 101 the connection is the caller's."""
         kind = h11.InformationalResponse if status < 200 else h11.Response
         head = self._http.send(kind(status_code=status, headers=_encoded(headers), reason=http.HTTPStatus(status).phrase))
         self.writer.write(head + body)

@@ -1,6 +1,6 @@
-"""Which folders a machine, and a container on it, needs so that our programs run in it: Python, the virtual environment, our source.
+"""Which directories a machine, and a container on it, needs so that our programs run in it: Python, the virtual environment, our source.
 
-Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included: only these folders are shown, read-only, at
+Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included: only these directories are shown, read-only, at
 their own paths.
 """
 
@@ -13,7 +13,7 @@ from pathlib import Path
 import kubette
 from kubette.component_base import shipped_files
 
-# Names folders beside this environment's own packages (`machines/own_python.py` writes it).
+# Names directories beside this environment's own packages (`machines/own_python.py` writes it).
 PATH_FILE = "kubette.pth"
 
 SYSTEM_TREES = (Path("/usr"), Path("/bin"), Path("/sbin"), Path("/lib"), Path("/lib64"), Path("/nix"))
@@ -42,7 +42,7 @@ def is_installation(folder: Path) -> bool:
 
 
 def source_trees() -> list[Path]:
-    """Our source: the folder that holds the package, and in a checkout the folders to which its links lead."""
+    """Our source: the directory that holds the package, and in a checkout the directories to which its links lead."""
     named = Path(sysconfig.get_path("purelib"), PATH_FILE)
     more = [Path(line) for line in named.read_text().splitlines()] if named.exists() else []
     return [Path(kubette.__file__).resolve().parent.parent, shipped_files.MANIFESTS.resolve(), shipped_files.UNITS.resolve(), *more]
@@ -58,7 +58,7 @@ def covering(trees: list[Path]) -> list[Path]:
 
 
 def trees() -> list[Path]:
-    """Every folder to show beside the system's."""
+    """Every directory to show beside the system's."""
     prefixes = [Path(p) for p in (sys.prefix, sys.base_prefix, sys.exec_prefix, sys.base_exec_prefix)]
     prefixes += [hop.parent.parent for hop in python_hops() if is_installation(hop.parent.parent)]
     prefixes += [prefix.resolve() for prefix in prefixes]
@@ -72,7 +72,7 @@ def is_shown(path: Path) -> bool:
 
 
 def installed_program(distribution: str, name: str) -> Path:
-    """Where the installation of `distribution` has put its program: beside Python, or in a user's own folder."""
+    """Where the installation of `distribution` has put its program: beside Python, or in a user's own directory."""
     try:
         files = importlib.metadata.files(distribution) or []
     except importlib.metadata.PackageNotFoundError:

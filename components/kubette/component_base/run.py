@@ -49,7 +49,7 @@ def run(
     version_line: str = "",
     stopped: Callable[[signal.Signals], None] = lambda which: None,
 ) -> int:
-    """Parse, run `serve` until a signal, and answer the exit code. `stopped` is called last, with the signal."""
+    """Parse, run `serve` until a signal, and return the exit code. `stopped` is called last, with the signal."""
     words = sys.argv[1:] if argv is None else list(argv)
     set_title(flag_set.program, words)
     try:

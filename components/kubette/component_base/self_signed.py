@@ -1,4 +1,4 @@
-"""A certificate for a server that was given none (upstream's MaybeDefaultWithSelfSignedCerts): self-signed, its own authority."""
+"""A certificate for a server that was given none (upstream's MaybeDefaultWithSelfSignedCerts): self-signed, its own CA."""
 
 import datetime
 import ipaddress

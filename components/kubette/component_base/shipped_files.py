@@ -1,6 +1,6 @@
 """The manifests and unit files that come with the package, wherever it is installed.
 
-In the repository they are the folders `manifests/` and `systemd/` at the top, where people look for them; links beside this package lead there, and a wheel has the
+In the repository they are the directories `manifests/` and `systemd/` at the top, where people look for them; links beside this package lead there, and a wheel has the
 files themselves in the place of the links.
 """
 

@@ -111,7 +111,7 @@ def server_context(
 
 
 def trusting(ca_file: str = "") -> ssl.SSLContext:
-    """A client that trusts this authority, or the system's, and verifies as Go does. Raises OSError.
+    """A client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
 
     `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand has none.
     """
@@ -159,7 +159,7 @@ class ReloadingPair:
             return 0, 0
 
     def refresh(self) -> bool:
-        """Load the pair again if the files changed; answers whether it did. While they do not go together the old pair stays."""
+        """Load the pair again if the files changed; returns whether it did. While they do not go together the old pair stays."""
         stamp = self._read_stamp()
         if stamp == self._stamp or stamp == (0, 0):
             return False

@@ -91,7 +91,7 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
             await _wait_readable(connection)
             if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
-                connection.recv(1 << 16)  # closing with unread bytes would reset the connection, and the answer be lost
+                connection.recv(1 << 16)  # closing with unread bytes would reset the connection, and the response be lost
                 connection.send(_NOT_HTTPS)
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
                 return

@@ -90,7 +90,7 @@ def _index_of(database: Path, disk: Disk) -> int:
 
 
 async def _create(config: Config, wal_dir: Path, peer_context: ssl.SSLContext | None) -> list[Member]:
-    """Write the log of a member that starts for the first time; answers the members it must ask when it joins."""
+    """Write the log of a member that starts for the first time; returns the members it must ask when it joins."""
     try:
         initial = membership.parse_initial_cluster(config.initial_cluster)
     except ValueError as error:

@@ -109,12 +109,12 @@ class Client:
         return await self._call("/etcdserverpb.KV/Txn", request, pb.TxnResponse, idempotent=False)
 
     async def put_if(self, key: bytes, value: bytes, mod_revision: int, *, lease: int = 0) -> pb.TxnResponse:
-        """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the answer carries the key as it is."""
+        """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the response carries the key as it is."""
         put = pb.PutRequest(key=key, value=value, lease=lease)
         return await self.txn(_guarded(key, mod_revision, pb.RequestOp(request_put=put)))
 
     async def delete_if(self, key: bytes, mod_revision: int) -> pb.TxnResponse:
-        """Delete if the key's mod_revision is still this one; otherwise the answer carries the key as it is."""
+        """Delete if the key's mod_revision is still this one; otherwise the response carries the key as it is."""
         delete = pb.DeleteRangeRequest(key=key, prev_kv=True)
         return await self.txn(_guarded(key, mod_revision, pb.RequestOp(request_delete_range=delete)))
 

@@ -178,7 +178,7 @@ class Connection(asyncio.Protocol):
     # Out
 
     def acknowledge(self, stream: int, taken: int) -> int:
-        """Lets the server send as much again, once that is worth a frame; answers what is still to be acknowledged."""
+        """Lets the server send as much again, once that is worth a frame; returns what is still to be acknowledged."""
         if taken < WINDOW // 4:
             return taken
         self._send(WINDOW_UPDATE, 0, stream, taken.to_bytes(4))

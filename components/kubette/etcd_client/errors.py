@@ -5,7 +5,7 @@ A timeout after the bytes left is not definite: a write may or may not have happ
 
 from kubette.etcd_api.errors import COMPACTED, NOT_SUPPORTED_FOR_LEARNER, Code
 
-# The server refuses these before proposing anything, or the answer is the outcome itself.
+# The server refuses these before proposing anything, or the response is the outcome itself.
 _DEFINITE = frozenset(
     {
         Code.INVALID_ARGUMENT,
@@ -37,7 +37,7 @@ class EtcdError(Exception):
 
 
 class CompactedError(EtcdError):
-    """The revision asked for is gone; `compact_revision` is the oldest that is left (0 when the answer did not say)."""
+    """The revision asked for is gone; `compact_revision` is the oldest that is left (0 when the response did not say)."""
 
     def __init__(self, compact_revision: int = 0) -> None:
         super().__init__(Code.OUT_OF_RANGE, COMPACTED[1], definite=True)

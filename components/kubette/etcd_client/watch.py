@@ -100,7 +100,7 @@ class Watcher:
         return await self._channels.stream(self._endpoint, _METHOD, pb.WatchRequest(create_request=self._request).SerializeToString())
 
     async def _broke(self, failure: EtcdError | None) -> None:
-        """The stream ended: go to the next endpoint and pause, or raise if the failure is the answer."""
+        """The stream ended: go to the next endpoint and pause, or raise if the failure is the response."""
         self.close()
         self._channels.leave(self._endpoint)
         if failure is not None and failure.code in (Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.UNIMPLEMENTED, Code.INVALID_ARGUMENT):

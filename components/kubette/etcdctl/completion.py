@@ -1,7 +1,7 @@
 """What could stand next on a command line, and the scripts with which shells ask.
 
 A script calls the program itself, as cobra's scripts do: `etcdctl __complete WORDS... WORD` answers a candidate a line (with a description behind
-a tab), then `:` and a directive. The answers are cobra's; the scripts are our own, shorter ones (`shell_scripts`).
+a tab), then `:` and a directive. The responses are cobra's; the scripts are our own, shorter ones (`shell_scripts`).
 """
 
 import sys
@@ -31,7 +31,7 @@ class _NothingError(Exception):
 
 
 def answer(program: Program, argv: Sequence[str]) -> None:
-    """Print the answer to `__complete WORDS...`. Raises CommandLineError when there are no words."""
+    """Print the response to `__complete WORDS...`. Raises CommandLineError when there are no words."""
     question, *words = argv
     if not words:
         raise CommandLineError("requires at least 1 arg(s), only received 0", usage=program.usage((program.root, _COMPLETE)))

@@ -55,7 +55,7 @@ class _Claim:
         return self._session.connection.call(method, request, response)
 
     def _put(self, value: bytes) -> int:
-        """Put the key unless it is there; answers the revision that made it."""
+        """Put the key unless it is there; returns the revision that made it."""
         absent = pb.Compare(result=pb.Compare.EQUAL, target=pb.Compare.CREATE, key=self.key, create_revision=0)
         put = pb.RequestOp(request_put=pb.PutRequest(key=self.key, value=value, lease=self._session.lease))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=self.key))
@@ -63,7 +63,7 @@ class _Claim:
         return int(answer.header.revision if answer.succeeded else answer.responses[0].response_range.kvs[0].create_revision)
 
     def wait(self) -> int:
-        """Until every key made before ours is gone; answers the revision at which that was so."""
+        """Until every key made before ours is gone; returns the revision at which that was so."""
         while True:
             request = pb.RangeRequest(
                 key=self._prefix,
@@ -118,7 +118,7 @@ def _raise_when_interrupted() -> None:
 
 
 def _acquire(context: Context, name: str, value: bytes, ttl_s: int, expired: str = "") -> tuple[_Session, _Claim, int]:
-    """Wait until our key is the first one under the prefix; answers the revision at which it was, too.
+    """Wait until our key is the first one under the prefix; returns the revision at which it was, too.
 
     `expired` is the error if the key is gone by then (empty: nobody looks). Whoever fails or is interrupted leaves the queue. Raises CommandError.
     """

@@ -106,7 +106,7 @@ class Context:
         return Style(options.write_out, getattr(options, "hex", False))  # etcdutl has no such flag: it prints no keys
 
     def show(self, kind: str, message: Any, **more: Any) -> None:
-        """Print an answer in the format asked for."""
+        """Print a response in the format asked for."""
         self.show_as(self.style, kind, message, **more)
 
     def show_as(self, style: Style, kind: str, message: Any, **more: Any) -> None:

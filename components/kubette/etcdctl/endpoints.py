@@ -23,7 +23,7 @@ def _health(context: Context) -> None:
     endpoints = all_endpoints(context.settings, context.options.cluster)
     with concurrent.futures.ThreadPoolExecutor(_AT_ONCE) as pool:
         found = list(pool.map(lambda endpoint: _health_of(Connection(context.settings).only(endpoint), endpoint), endpoints))
-    found.sort(key=lambda each: float(each.pop("seconds")))  # as the answers came in
+    found.sort(key=lambda each: float(each.pop("seconds")))  # as the responses came in
     if style.format == "simple":
         healthy = sys.stdout if versions.since("3.5") else sys.stderr
         for each in found:
@@ -65,7 +65,7 @@ def _active_alarms(connection: Connection) -> str:
 
 
 def _each(context: Context, what: str, ask: Callable[[Connection, str], Any]) -> tuple[list[tuple[str, Any]], CommandError | None]:
-    """The answers of all endpoints; failures are told on standard error, the last one is returned."""
+    """The responses of all endpoints; failures are told on standard error, the last one is returned."""
     connection = context.connect()
     answers: list[tuple[str, Any]] = []
     last: CommandError | None = None

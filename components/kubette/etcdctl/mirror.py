@@ -31,7 +31,7 @@ class _Mirror:
         return key.replace(self.prefix, self.target_prefix, 1)
 
     def copy_base(self) -> int:
-        """Everything as of one revision; answers it."""
+        """Everything as of one revision; returns it."""
         key, range_end = (self.prefix, printers.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
         revision = 0
         while True:

@@ -69,7 +69,7 @@ def prefix_end(prefix: bytes) -> bytes:
     return OPEN_END
 
 
-# Tables: also the simple format of the same answers
+# Tables: also the simple format of the same responses
 
 
 def _members(answer: Answer) -> tuple[list[str], list[list[str]]]:

@@ -47,7 +47,7 @@ def _save(context: Context) -> None:
 
 
 def save(connection: Connection, path: Path, endpoint: str, timeout_s: float) -> str:
-    """Fetch the database of an endpoint; the file appears whole or not at all. Answers which release can read it, if that is told. Raises CommandError."""
+    """Fetch the database of an endpoint; the file appears whole or not at all. Returns which release can read it, if that is told. Raises CommandError."""
     part = Path(f"{path}.part")
     try:
         descriptor = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)

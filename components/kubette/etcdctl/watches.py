@@ -13,7 +13,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.connection import PAUSE_S, Connection, RpcFailure
 from kubette.etcdctl.errors import CommandError
 
-_EVERY_WATCH = -1  # of a stream: whom an answer to a progress request is for
+_EVERY_WATCH = -1  # of a stream: whom a response to a progress request is for
 
 
 class Watches:

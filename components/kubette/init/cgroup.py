@@ -1,4 +1,4 @@
-"""A unit's control group: the one mark of its processes that they cannot shed.
+"""A unit's cgroup: the one mark of its processes that they cannot shed.
 
 Used where the machine's /sys/fs/cgroup is cgroup v2 and ours to write; elsewhere `processes` finds a unit's processes by their other marks.
 Beside hierarchies of version 1 it is /sys/fs/cgroup/unified, as with systemd.
@@ -62,7 +62,7 @@ class Limiter:
         return [str(folder / "cgroup.procs") for folder in self._tree.folders(self._group)] if self._group else []
 
     def apply(self, group: str, resources: Mapping[str, Amount], pids: Callable[[], list[int]]) -> list[str]:
-        """Also to the processes that it has already. Answers what does not hold, and why."""
+        """Also to the processes that it has already. Returns what does not hold, and why."""
         if not resources and not self._group:
             return []
         try:

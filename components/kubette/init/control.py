@@ -163,7 +163,7 @@ def _runner(manager: Manager, name: str) -> ServiceRunner:
 
 
 async def _job(connection: Connection, params: dict[str, Any], job_type: str) -> dict[str, Any]:
-    """Run a job to its end. Answers `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`, `…JobCanceled`."""
+    """Run a job to its end. Returns `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`, `…JobCanceled`."""
     name = _name(params)
     manager = connection.manager
     if "@." in name:
@@ -342,7 +342,7 @@ async def _get_unit_by_pid(connection: Connection, params: dict[str, Any]) -> An
 
 
 async def _start_transient(connection: Connection, params: dict[str, Any]) -> Any:
-    """Make and start a unit; answers its properties. When the start fails the error is that of StartUnit, and the unit stays listed."""
+    """Make and start a unit; returns its properties. When the start fails the error is that of StartUnit, and the unit stays listed."""
     manager = connection.manager
     name = _name(params)
     if manager.going_down:

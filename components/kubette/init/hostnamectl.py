@@ -56,7 +56,7 @@ class UsageError(Exception):
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command; answers the exit code."""
+    """Run one command; returns the exit code."""
     words = sys.argv[1:] if argv is None else list(argv)
     if "--version" in words:
         print("systemd 252 (kubette-init)")

@@ -30,7 +30,7 @@ def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONF
 
 
 def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> tuple[bool, list[Change]]:
-    """Make the links; answers whether the units have an [Install] section, and what changed. Raises InstallError."""
+    """Make the links; returns whether the units have an [Install] section, and what changed. Raises InstallError."""
     changes: list[Change] = []
     carries = False
     pending = list(names)

@@ -79,7 +79,7 @@ def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Show what is asked for; answers the exit code."""
+    """Show what is asked for; returns the exit code."""
     words = sys.argv[1:] if argv is None else list(argv)
     if "--version" in words:
         print("systemd 252 (kubette-init)")

@@ -198,7 +198,7 @@ class Manager:
         return job.outcome
 
     def enqueue(self, name: str, job_type: str, automatic: bool = False) -> Job:
-        """Make the transaction's jobs; answers the one for `name`. Raises MethodError."""
+        """Make the transaction's jobs; returns the one for `name`. Raises MethodError."""
         if self.going_down and job_type != STOP:
             raise MethodError("ShuttingDown", f"Failed to {job_type} {name}: the machine is going down.")
         unit = self.unit(name)

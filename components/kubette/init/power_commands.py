@@ -53,7 +53,7 @@ class UsageError(Exception):
 
 
 def main(name: str, argv: Sequence[str]) -> int:
-    """Run the command of that name; answers the exit code."""
+    """Run the command of that name; returns the exit code."""
     try:
         return _shutdown(argv) if name == "shutdown" else _now(name, argv)
     except UsageError as error:

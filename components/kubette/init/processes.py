@@ -1,4 +1,4 @@
-"""Finding the processes of a unit without a control group.
+"""Finding the processes of a unit without a cgroup.
 
 A process belongs to a unit when it is one the unit started, a descendant of one, in a session one of them led (a child left behind by its parent stays in its session),
 in the private mount namespace of the main process (everything inside a container), or carries the unit's INVOCATION_ID in its environment (a daemon that forked twice

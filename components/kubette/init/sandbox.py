@@ -56,9 +56,9 @@ def enter(sandbox: Sandbox, private: str) -> None:
         for path in _present(sandbox.read_only):
             if not os.path.ismount(path):
                 _mount(path, path, _BIND | _REC)
-            for place in _mounts_below(path):
-                if not place.startswith(_API) and place not in writable:
-                    _set_read_only(place, True)
+            for mount_point in _mounts_below(path):
+                if not mount_point.startswith(_API) and mount_point not in writable:
+                    _set_read_only(mount_point, True)
         for path in writable:
             _mount(path, path, _BIND | _REC)
             _set_read_only(path, False)
@@ -84,9 +84,9 @@ def _make_place(source: int, target: str) -> None:
 def _mounts_below(path: str) -> list[str]:
     """The mount points at and below a path, each once."""
     with open("/proc/self/mountinfo") as file:
-        places = {line.split()[4].replace("\\040", " ") for line in file}
+        mount_points = {line.split()[4].replace("\\040", " ") for line in file}
     below = path.rstrip("/") + "/"
-    return sorted(place for place in places if place == path or place.startswith(below))
+    return sorted(mount_point for mount_point in mount_points if mount_point == path or mount_point.startswith(below))
 
 
 def _set_read_only(path: str, is_read_only: bool) -> None:

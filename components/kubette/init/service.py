@@ -20,7 +20,7 @@ _USAGE = "Usage: service < option > | --status-all | [ service_name [ command | 
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command; answers the exit code."""
+    """Run one command; returns the exit code."""
     words = sys.argv[1:] if argv is None else list(argv)
     if words == ["--status-all"]:
         return _status_all()

@@ -59,7 +59,7 @@ def remove(spec: ServiceSpec, will_run_again: bool) -> None:
 
 
 def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
-    """Remove those of some kinds (`cache`, `state`, …, `all`); answers whether the service has any of them. Raises ValueError, OSError."""
+    """Remove those of some kinds (`cache`, `state`, …, `all`); returns whether the service has any of them. Raises ValueError, OSError."""
     kinds = [kind for word in what for kind in (_BASES if word == "all" else [f"{word.capitalize()}Directory"])]
     if not _BASES.keys() >= set(kinds):
         raise ValueError(f"Invalid resource type: {','.join(what)}")

@@ -537,7 +537,7 @@ class ServiceRunner:
         self._check_gone()
 
     def signal(self, number: int, to: str) -> int:
-        """Signal the main and control process, or all; answers how many there were."""
+        """Signal the main and control process, or all; returns how many there were."""
         targets = self._targets(to)
         for pid in targets:
             _send(pid, number)

@@ -53,7 +53,7 @@ class Unit:
         return self.active_state in ("active", "reloading", "activating")
 
     def note_change(self, now: float) -> bool:
-        """Keep the timestamps of ActiveState; answers whether it changed."""
+        """Keep the timestamps of ActiveState; returns whether it changed."""
         before = self.shown_active_state
         after = self.active_state
         if before == after:

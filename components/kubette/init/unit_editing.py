@@ -60,7 +60,7 @@ def edit(command: Sequence[str], target: Path, text: str) -> str:
 
 
 def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, drop_in: str = DROP_IN) -> Path:
-    """Have one unit edited; `paths` are its files, the fragment first. Answers what was written. Raises EditError, OSError."""
+    """Have one unit edited; `paths` are its files, the fragment first. Returns what was written. Raises EditError, OSError."""
     directory = Path(RUNTIME_DIRECTORY if runtime else CONFIG_DIRECTORY)
     target = directory / name if full else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
     texts = [(path, saved_text.decode(Path(path).read_bytes())) for path in paths if Path(path).exists()]
@@ -79,7 +79,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
 
 
 def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list[str]:
-    """A drop-in for each, or for none. Answers the keys that are set now; raises EditError."""
+    """A drop-in for each, or for none. Returns the keys that are set now; raises EditError."""
     values = {}
     for assignment in assignments:
         key, has_value, value = assignment.partition("=")
@@ -110,7 +110,7 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
 def revert(
     name: str, directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES), vendor: str = VENDOR_DIRECTORY
 ) -> list[str]:
-    """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; answers what is gone."""
+    """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; returns what is gone."""
     gone = []
     for directory in directories:
         folder = Path(directory, f"{name}.d")

@@ -36,7 +36,7 @@ class NonResources:
         self._delegate = delegate
 
     async def answer(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse:
-        """The answer to a path, 404 for one that nobody knows."""
+        """The response to a path, 404 for one that nobody knows."""
         path = info.path
         first, *rest = path.strip("/").split("/")
         if first in ("healthz", "livez", "readyz"):

@@ -5,7 +5,7 @@
     /version                                  →  not a resource: verb get, path /version
 
 `namespaces` is the one resource whose name is also its namespace. Parts that make no sense give a non-resource request,
-which the handler answers with 404.
+which the handler responds with 404.
 """
 
 from collections.abc import Mapping

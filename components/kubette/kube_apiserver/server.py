@@ -228,7 +228,7 @@ class Server:
         return await handler(call)
 
     def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
-        """Whether the answer might deny a custom resource that exists: one established through another server a moment ago, or before this one started.
+        """Whether the response might deny a custom resource that exists: one established through another server a moment ago, or before this one started.
 
         The garbage collector would take that for the absence of its objects.
         """

@@ -28,6 +28,6 @@ class Metrics:
     def _pending(self) -> Mapping[tuple[str, ...], float]:
         found: Counter[tuple[str, ...]] = Counter()
         for read in self.queues:
-            for place, count in read().items():
-                found[(place,)] += count
+            for queue_name, count in read().items():
+                found[(queue_name,)] += count
         return found

@@ -66,8 +66,8 @@ class SchedulingQueue:
 
     def delete(self, key: str) -> None:
         self._known.pop(key, None)
-        for place in (self._backoff, self._unschedulable):
-            place.pop(key, None)
+        for subqueue in (self._backoff, self._unschedulable):
+            subqueue.pop(key, None)
         for keys in (self._active_keys, self._gated, self._in_flight, self._watching_pods):
             keys.discard(key)
 

@@ -1,6 +1,6 @@
 """The machine's half of `kubette why`: decides one pod as a kube-scheduler that runs here would, and tells every step as JSON.
 
-It is a process of its own with that scheduler's flags, files and credentials, so the scheduler needs no further door and is not held up.
+It is a process of its own with that scheduler's flags, files and credentials, so the scheduler needs no further endpoint and is not held up.
 """
 
 import asyncio

@@ -121,7 +121,7 @@ class Cluster:
         ]
 
     def external_etcd_files(self) -> list[str]:
-        """Its authority, and the API server's certificate and key for it; none without TLS."""
+        """Its CA, and the API server's certificate and key for it; none without TLS."""
         return [path for path in (str(self.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile")) if path]
 
     def disabled(self, addon: str) -> bool:

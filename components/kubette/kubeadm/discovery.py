@@ -91,7 +91,7 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
 
 
 def _downloaded(url: str) -> str:
-    """The body of an address that the machine's own authorities vouch for. Raises OSError."""
+    """The body of an address that the machine's own CAs vouch for. Raises OSError."""
     import urllib.request
 
     with urllib.request.urlopen(url, timeout=_DOWNLOAD_TIMEOUT_S, context=trusting()) as answer:

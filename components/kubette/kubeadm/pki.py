@@ -86,7 +86,7 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
 
 
 def validities(cluster: Cluster) -> tuple[datetime.timedelta, datetime.timedelta]:
-    """How long a new authority and a new leaf are valid in this cluster."""
+    """How long a new CA and a new leaf are valid in this cluster."""
     periods = (cluster.ca_validity, cluster.certificate_validity)
     authority, leaf = (datetime.timedelta(seconds=flags.parse_duration(period)) for period in periods)
     return authority, leaf
@@ -208,7 +208,7 @@ def _issue(
 
 
 def request(leaf: Leaf, key: Key) -> bytes:
-    """A certificate signing request in PEM, for an authority that is elsewhere."""
+    """A certificate signing request in PEM, for a CA that is elsewhere."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(leaf.common_name, *leaf.organizations))
     if leaf.sans:
         builder = builder.add_extension(_alternative_names(leaf.sans), critical=False)

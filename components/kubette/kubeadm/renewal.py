@@ -1,6 +1,6 @@
 """Certificates read and renewed where they are: pairs of files, or inside a kubeconfig file (upstream: phases/certs/renewal).
 
-A renewed certificate keeps its subject, names and uses; its key is new. Authorities are never renewed: everything that trusts
+A renewed certificate keeps its subject, names and uses; its key is new. CAs are never renewed: everything that trusts
 them would have to change at the same moment.
 """
 
@@ -73,7 +73,7 @@ def _current_user(document: dict[str, Any]) -> dict[str, Any]:
 
 
 def findings(place: Place, with_etcd: bool = True) -> tuple[list[Finding], list[Finding]]:
-    """(leaves, authorities) of this machine; those for an etcd elsewhere are not kubeadm's."""
+    """(leaves, CAs) of this machine; those for an etcd elsewhere are not kubeadm's."""
     leaves = []
     for managed in expiration.managed(with_etcd):
         found = place.read(managed)

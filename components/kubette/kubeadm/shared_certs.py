@@ -36,14 +36,14 @@ def _cipher(key: str) -> AESGCM:
 
 
 def files_of(cluster: Cluster, directory: Path) -> dict[str, Path]:
-    """Key of the Secret -> file. An etcd elsewhere is reached with the certificate of the first control plane; its authority's key is not here."""
+    """Key of the Secret -> file. An etcd elsewhere is reached with the certificate of the first control plane; its CA's key is not here."""
     external = {name: Path(str(cluster.etcd_external[key])) for key, name in _EXTERNAL_ETCD.items() if cluster.etcd_external.get(key)}
     own = () if cluster.etcd_external else _OWN_ETCD
     return {name.replace("/", "-"): directory / name for name in (*NAMES, *own)} | external
 
 
 def missing(cluster: Cluster, directory: Path) -> str:
-    """Why a control plane cannot be made with what is on this machine, if so. An authority's key may be elsewhere."""
+    """Why a control plane cannot be made with what is on this machine, if so. A CA's key may be elsewhere."""
     wanted = {"certificate for CA": "ca.crt", "key for service account": "sa.key", "certificate for front-proxy CA": "front-proxy-ca.crt"}
     if not cluster.etcd_external:
         wanted["certificate for etcd CA"] = "etcd/ca.crt"

@@ -1,4 +1,4 @@
-"""`kubeadm certs generate-csr`: keys, and a request for each certificate, for an authority whose key is elsewhere (upstream: cmd/certs.go, phases/certs)."""
+"""`kubeadm certs generate-csr`: keys, and a request for each certificate, for a CA whose key is elsewhere (upstream: cmd/certs.go, phases/certs)."""
 
 import base64
 from pathlib import Path

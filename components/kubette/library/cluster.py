@@ -49,7 +49,7 @@ class Cluster:
     """
 
     def __init__(self, place: layout.Layout, output: TextIO | None = None) -> None:
-        self.place = place
+        self.cluster_dir = place
         self.started: builtins.list[Started] = []
         self._output = output
         self._is_owned = False
@@ -61,7 +61,7 @@ class Cluster:
         }
 
     def __repr__(self) -> str:
-        return f"<cluster {self.name} at {self.server}>" if self.place.exists() else f"<deleted cluster {self.name}>"
+        return f"<cluster {self.name} at {self.server}>" if self.cluster_dir.exists() else f"<deleted cluster {self.name}>"
 
     def __enter__(self) -> Self:
         return self
@@ -140,7 +140,7 @@ class Cluster:
             return self.spawn(*command, env=env)
         if command or env is not None:
             raise TypeError("start() takes either a command or settings of the cluster")
-        worker.call(functools.partial(jobs.start, self.place, changes), self._home, self._output)
+        worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
         for client in ("_connection", "api_client"):  # The port and the certificates may be new.
             vars(self).pop(client, None)
         return None
@@ -149,8 +149,8 @@ class Cluster:
         """Shut all machines down. The data stays, and `start` brings the cluster back."""
         from kubette.library import jobs, worker
 
-        self.place.load()
-        worker.call(functools.partial(jobs.stop, self.place), self._home)
+        self.cluster_dir.load()
+        worker.call(functools.partial(jobs.stop, self.cluster_dir), self._home)
 
     def delete(self) -> None:
         """Cut the power of all machines and remove the cluster's data. Deleting it again does nothing.
@@ -160,8 +160,8 @@ class Cluster:
         from kubette.library import jobs, worker
 
         self.close()
-        if self.place.root.exists():
-            worker.call(functools.partial(jobs.delete, self.place), self._home)
+        if self.cluster_dir.root.exists():
+            worker.call(functools.partial(jobs.delete, self.cluster_dir), self._home)
         self._is_owned = False
 
     def fork(self, name: str | None = None, *, api_port: int | None = None) -> Cluster:
@@ -175,7 +175,7 @@ class Cluster:
 
         changes = _with_identity({"name": name, "api_port": api_port})
         copy = Cluster(_locate(changes["name"], self._home), self._output)
-        worker.call(functools.partial(jobs.fork, self.place, copy.place, changes, name is None), self._home, self._output)
+        worker.call(functools.partial(jobs.fork, self.cluster_dir, copy.cluster_dir, changes, name is None), self._home, self._output)
         copy._is_owned = True
         return copy
 
@@ -186,29 +186,29 @@ class Cluster:
     @property
     def name(self) -> str:
         """The cluster's name, as `--name` takes it."""
-        return self.place.root.name
+        return self.cluster_dir.root.name
 
     @property
     def config(self) -> ClusterConfig:
         """The cluster's current settings."""
-        return ClusterConfig.from_dict(cluster_config.stored_settings(self.place.load()))
+        return ClusterConfig.from_dict(cluster_config.stored_settings(self.cluster_dir.load()))
 
     @property
     def is_running(self) -> bool:
         """Whether the cluster has been started and not stopped. Individual machines may still be off."""
-        return self.place.is_running()
+        return self.cluster_dir.is_running()
 
     @property
     def server(self) -> str:
         """The URL of the API on the host."""
-        return f"https://127.0.0.1:{self.place.load().api_port}"
+        return f"https://127.0.0.1:{self.cluster_dir.load().api_port}"
 
     @property
     def kubeconfig(self) -> Path:
         """The path of the administrator's kubeconfig. With `machines_only`, it exists only after `kubeadm init`."""
         from kubette.cluster.access import admin_kubeconfig
 
-        return admin_kubeconfig.of_cluster(self.place, self.place.load())
+        return admin_kubeconfig.of_cluster(self.cluster_dir, self.cluster_dir.load())
 
     @property
     def env(self) -> MutableMapping[str, str]:
@@ -223,28 +223,28 @@ class Cluster:
 
     def status(self) -> dict[str, Any]:
         """Return the state of the cluster and its machines, which is the JSON output of `kubette status`."""
-        return status.read(self.place)
+        return status.read(self.cluster_dir)
 
     @property
     def machines(self) -> Mapping[str, Machine]:
         """The machines by name: `controlplane`, `controlplane02`, `node01`, `node02` and so on."""
         from kubette.library.machine import Machine
 
-        return {machine.name: Machine(self.place, machine) for machine in self.place.load().machines}
+        return {machine.name: Machine(self.cluster_dir, machine) for machine in self.cluster_dir.load().machines}
 
     @functools.cached_property
     def chaos(self) -> Chaos:
         """Fault injection for this cluster."""
         from kubette.tools.chaos.api import Chaos
 
-        return Chaos(self.place)
+        return Chaos(self.cluster_dir)
 
     @functools.cached_property
     def clock(self) -> Clock:
         """The cluster's clock, which can be advanced and sped up."""
         from kubette.cluster.clock.api import Clock
 
-        return Clock(self.place)
+        return Clock(self.cluster_dir)
 
     def apply(self, *manifests: Manifest) -> None:
         """Apply files, directories, YAML strings or dicts, in order, with `kubectl apply`.
@@ -304,7 +304,7 @@ class Cluster:
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
-        job = functools.partial(jobs.load, self.place, Path(self._path(archive)), tag)
+        job = functools.partial(jobs.load, self.cluster_dir, Path(self._path(archive)), tag)
         return worker.call(job, self._home, self._output)
 
     @functools.cached_property
@@ -335,7 +335,7 @@ class Cluster:
         """
         from kubette.library.programs import Started
 
-        log = self.place.root / "logs" / f"program-{len(self.started) + 1}.log"
+        log = self.cluster_dir.root / "logs" / f"program-{len(self.started) + 1}.log"
         started = Started(command, {**self._variables, **(env or {})}, log)
         self.started.append(self._closing.enter_context(started))
         return started
@@ -350,13 +350,13 @@ class Cluster:
         config.load_kube_config(
             str(self.kubeconfig),
             client_configuration=configuration,
-            temp_file_path=str(self.place.root),
+            temp_file_path=str(self.cluster_dir.root),
         )
         return self._closing.enter_context(client.ApiClient(configuration))
 
     @property
     def _home(self) -> Path:
-        return self.place.root.parent
+        return self.cluster_dir.root.parent
 
     @property
     def _api(self) -> Api:
@@ -388,6 +388,11 @@ class Cluster:
     def _path(self, path: StrPath) -> str:
         """Return where a file that the user named is. The pytest plugin also looks in the project's root."""
         return os.fspath(path)
+
+    @property
+    def place(self) -> layout.Layout:
+        """The former name of `cluster_dir`."""
+        return self.cluster_dir
 
 
 def _home(home: StrPath | None) -> Path:

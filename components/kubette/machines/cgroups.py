@@ -1,4 +1,4 @@
-"""The control group of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a whole.
+"""The cgroup of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a whole.
 
 Everything works without it too; then processes are found by their namespaces.
 """
@@ -7,7 +7,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from kubette.machines import controllers
+from kubette.machines import cgroup_controllers
 
 
 def hierarchy() -> Path | None:
@@ -36,8 +36,8 @@ def _ancestry(base: Path) -> list[Path]:
 def make_with_controllers(cluster: str) -> Path:
     """`make` for machines that run runc, which cannot do without. Of version 2 they are taken from the top, as Docker does. Raises OSError."""
     base = hierarchy()
-    if base is not None and not controllers.hierarchies():
-        if missing := [name for name in controllers.NEEDED if name not in controllers.hand_down(base)]:
+    if base is not None and not cgroup_controllers.hierarchies():
+        if missing := [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.hand_down(base)]:
             raise OSError(f"cannot enable {', '.join(missing)} in {base}; in a container, first move its processes from there into a group below")
         group = _make_in(base, cluster)
     else:
@@ -55,7 +55,7 @@ def make(cluster: str) -> Path | None:
     base = hierarchy()
     if base is None:
         return None
-    giving = [group for group in _ancestry(base) if "memory" in controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)]
+    giving = [group for group in _ancestry(base) if "memory" in cgroup_controllers.handed_down(group) and os.access(group / "cgroup.procs", os.W_OK)]
     return _make_in(choose_parent(giving) if giving else _own(base), cluster)
 
 
@@ -65,7 +65,7 @@ def choose_parent(candidates: list[Path]) -> Path:
     systemd turns the CPU controller on only where a unit asks for it, so we may have to do that ourselves.
     """
     for group in candidates:
-        missing = [name for name in controllers.NEEDED if name not in controllers.handed_down(group)]
+        missing = [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.handed_down(group)]
         if not set(missing) <= set((group / "cgroup.controllers").read_text().split()):
             continue
         with contextlib.suppress(OSError):
@@ -90,7 +90,7 @@ def _make_in(parent: Path, cluster: str) -> Path | None:
         with contextlib.suppress(OSError):
             group.rmdir()
         return None
-    controllers.hand_down(group)
+    cgroup_controllers.hand_down(group)
     return group
 
 
@@ -115,7 +115,7 @@ def freeze(group: Path, frozen: bool) -> bool:
 
 def remove(cluster_group: Path, machine: str = "") -> None:
     """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with the groups inside."""
-    for group in (cluster_group, *(each.group / cluster_group.name for each in controllers.hierarchies())):
+    for group in (cluster_group, *(each.group / cluster_group.name for each in cgroup_controllers.hierarchies())):
         for folder, _, _ in os.walk(group / machine, topdown=False):
             with contextlib.suppress(OSError):
                 os.rmdir(folder)

@@ -22,17 +22,17 @@ class ControlError(ClusterError):
 class Control:
     """One connection; calls are answered in order."""
 
-    def __init__(self, place: layout.Layout) -> None:
+    def __init__(self, cluster_dir: layout.Layout) -> None:
         self._sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._sock.settimeout(ANSWER_TIMEOUT_S)
         try:
-            with layout.in_directory_of(place.control_socket) as name:
+            with layout.in_directory_of(cluster_dir.control_socket) as name:
                 self._sock.connect(name)
         except OSError:
             self._sock.close()
-            what = "is not running; start it with: kubette up" if place.exists() else "not found; start one with: kubette up"
-            extra = "" if place.root.name == "kubette" else f" --name {place.root.name}"
-            raise ControlError(f'cluster "{place.root.name}" {what}{extra}') from None
+            what = "is not running; start it with: kubette up" if cluster_dir.exists() else "not found; start one with: kubette up"
+            extra = "" if cluster_dir.root.name == "kubette" else f" --name {cluster_dir.root.name}"
+            raise ControlError(f'cluster "{cluster_dir.root.name}" {what}{extra}') from None
         self._file = self._sock.makefile("rb")
         self._last_id = 0
 
@@ -47,7 +47,7 @@ class Control:
         self._sock.close()
 
     def send(self, method: str, **params: Any) -> int:
-        """Send a request without waiting; answers its id."""
+        """Send a request without waiting; returns its id."""
         self._last_id += 1
         self._sock.sendall(json.dumps({"id": self._last_id, "method": method, "params": params}).encode() + b"\n")
         return self._last_id

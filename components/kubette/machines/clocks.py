@@ -1,4 +1,4 @@
-"""The clocks of a cluster as files: `clock/` of its folder has the cluster's own, `clock/machines/NAME/` what that machine sees at `stdx.clock.FOLDER`.
+"""The clocks of a cluster as files: `clock/` of its directory has the cluster's own, `clock/machines/NAME/` what that machine sees at `stdx.clock.FOLDER`.
 
 Each has a `setting` (none until the clock is first moved), the `bell` that tells its readers of a new one, and `faketime`, the offset as libfaketime reads it.
 A machine's setting is the cluster's with the machine's skew.
@@ -20,14 +20,14 @@ FAKETIME = "faketime"
 HEARD_WITHIN_S = 0.25  # a process that has not heard of a lower speed yet runs on at the old one, and must not have to go back
 
 
-def folder(place: layout.Layout, machine: str = "") -> Path:
+def folder(cluster_dir: layout.Layout, machine: str = "") -> Path:
     """Of a machine, or of the cluster."""
-    return place.root / "clock" / "machines" / machine if machine else place.root / "clock"
+    return cluster_dir.root / "clock" / "machines" / machine if machine else cluster_dir.root / "clock"
 
 
-def read(place: layout.Layout, machine: str = "") -> Setting:
+def read(cluster_dir: layout.Layout, machine: str = "") -> Setting:
     """Raises SpecError."""
-    path = folder(place, machine) / SETTING
+    path = folder(cluster_dir, machine) / SETTING
     try:
         return clock_setting.parse(path.read_text())
     except FileNotFoundError:
@@ -36,31 +36,31 @@ def read(place: layout.Layout, machine: str = "") -> Setting:
         raise spec.SpecError(f"cannot read the clock's setting {path}: {error}") from error
 
 
-def now(place: layout.Layout, machine: str = "") -> float:
+def now(cluster_dir: layout.Layout, machine: str = "") -> float:
     """The Unix time of a machine, or of the cluster, for a program on the host. Raises SpecError."""
-    return read(place, machine).wall_at(SYSTEM_CLOCK.host_wall())
+    return read(cluster_dir, machine).wall_at(SYSTEM_CLOCK.host_wall())
 
 
-def prepare(place: layout.Layout, machine: str) -> Path:
-    """The folder for a machine that boots, with the cluster's time in it."""
-    with locked(place):
-        _make(folder(place, machine))
-        _write(folder(place, machine), _of_machine(read(place), read(place, machine)))
-    return folder(place, machine)
+def prepare(cluster_dir: layout.Layout, machine: str) -> Path:
+    """The directory for a machine that boots, with the cluster's time in it."""
+    with locked(cluster_dir):
+        _make(folder(cluster_dir, machine))
+        _write(folder(cluster_dir, machine), _of_machine(read(cluster_dir), read(cluster_dir, machine)))
+    return folder(cluster_dir, machine)
 
 
-def adopt(place: layout.Layout) -> None:
+def adopt(cluster_dir: layout.Layout) -> None:
     """Let this process, which is on no machine, have the cluster's time."""
-    _make(folder(place))
-    SYSTEM_CLOCK.folder = str(folder(place))
+    _make(folder(cluster_dir))
+    SYSTEM_CLOCK.folder = str(folder(cluster_dir))
     SYSTEM_CLOCK.forget_setting()
 
 
 @contextlib.contextmanager
-def locked(place: layout.Layout) -> Iterator[None]:
+def locked(cluster_dir: layout.Layout) -> Iterator[None]:
     """Around reading a setting and writing what is made of it."""
-    _make(folder(place))
-    fd = os.open(folder(place), os.O_RDONLY | os.O_DIRECTORY)
+    _make(folder(cluster_dir))
+    fd = os.open(folder(cluster_dir), os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX)
         yield
@@ -68,35 +68,35 @@ def locked(place: layout.Layout) -> Iterator[None]:
         os.close(fd)
 
 
-def set_cluster(place: layout.Layout, setting: Setting) -> None:
+def set_cluster(cluster_dir: layout.Layout, setting: Setting) -> None:
     """Machines keep their skews. The cluster's own file is written first: from it a machine's is repaired when it boots."""
-    machines = [path.name for path in sorted(folder(place).glob("machines/*"))]
-    settings = {"": setting} | {machine: _of_machine(setting, read(place, machine)) for machine in machines}
+    machines = [path.name for path in sorted(folder(cluster_dir).glob("machines/*"))]
+    settings = {"": setting} | {machine: _of_machine(setting, read(cluster_dir, machine)) for machine in machines}
     for machine, own in settings.items():
-        _write(folder(place, machine), own, durable=not machine)
+        _write(folder(cluster_dir, machine), own, durable=not machine)
     for machine in settings:
-        _ring(folder(place, machine))
+        _ring(folder(cluster_dir, machine))
 
 
-def set_speed(place: layout.Layout, speed: float) -> None:
-    setting = read(place).at(SYSTEM_CLOCK.host_wall())
+def set_speed(cluster_dir: layout.Layout, speed: float) -> None:
+    setting = read(cluster_dir).at(SYSTEM_CLOCK.host_wall())
     if speed != setting.speed:
         lead_s = setting.lead_s + max(0.0, setting.speed - speed) * HEARD_WITHIN_S
-        set_cluster(place, setting._replace(lead_s=lead_s, speed=speed))
+        set_cluster(cluster_dir, setting._replace(lead_s=lead_s, speed=speed))
 
 
-def calm(place: layout.Layout) -> None:
+def calm(cluster_dir: layout.Layout) -> None:
     """For a cluster that goes down: a night at speed would be the end of its certificates. A damaged setting is no reason to stay up."""
     with contextlib.suppress(OSError, spec.SpecError):
-        if read(place).speed != 1:
-            with locked(place):
-                set_speed(place, 1.0)
+        if read(cluster_dir).speed != 1:
+            with locked(cluster_dir):
+                set_speed(cluster_dir, 1.0)
 
 
-def set_skew(place: layout.Layout, machine: str, skew_s: float, drift: float) -> None:
-    _make(folder(place, machine))
-    _write(folder(place, machine), read(place).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift))
-    _ring(folder(place, machine))
+def set_skew(cluster_dir: layout.Layout, machine: str, skew_s: float, drift: float) -> None:
+    _make(folder(cluster_dir, machine))
+    _write(folder(cluster_dir, machine), read(cluster_dir).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift))
+    _ring(folder(cluster_dir, machine))
 
 
 def _of_machine(cluster: Setting, before: Setting) -> Setting:

@@ -1,4 +1,4 @@
-"""The door to a machine: run a program in all namespaces of its PID 1 (what `nsenter -t PID -a` does, with ssh's manners).
+"""Enters a machine: run a program in all namespaces of its PID 1 (what `nsenter -t PID -a` does, with ssh's manners).
 
 The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed on.
 """
@@ -21,7 +21,7 @@ from kubette.machines import etc_files, namespaces
 from kubette.machines.errors import ClusterError
 from kubette.stdx import saved_text
 
-NOT_ENTERED = 126  # exit code of a program for which the machine has no door any more
+NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
 
 # The user namespace first: it gives the rights to enter the others.
 _ORDER = (
@@ -34,7 +34,7 @@ _ORDER = (
     ("mnt", namespaces.CLONE_NEWNS),
 )
 _COPY_BYTES = 1 << 16
-TRACER_DOOR = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
+TRACER_SOCKET = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
 TRACER_TIMEOUT_S = 10.0
 SIGNALLED = 128  # the shell's convention: 128 + the number of the signal
 
@@ -64,8 +64,8 @@ def join(pid: int) -> None:
 
 
 def _join_cgroup(pid: int) -> None:
-    """Be in the machine's control group too (where it has one), so that a pause stops this process with the others."""
-    from kubette.machines import cgroups, controllers
+    """Be in the machine's cgroup too (where it has one), so that a pause stops this process with the others."""
+    from kubette.machines import cgroup_controllers, cgroups
 
     base = cgroups.hierarchy()
     if base is None:
@@ -74,17 +74,17 @@ def _join_cgroup(pid: int) -> None:
         group = base / line[3:].strip().lstrip("/")
         if line.startswith("0::") and "kubette-" in line:
             cgroups.join(group)
-    for hierarchy in controllers.hierarchies(pid):
+    for hierarchy in cgroup_controllers.hierarchies(pid):
         if hierarchy.group.parent.name.startswith("kubette-"):
             cgroups.join(hierarchy.group)
 
 
 def _meet_tracer() -> None:
     """A bad disk is bad for newcomers too: whoever makes it so hangs up when he has this process."""
-    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
-        door.settimeout(TRACER_TIMEOUT_S)
-        door.connect(TRACER_DOOR)
-        door.recv(1)
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as tracer:
+        tracer.settimeout(TRACER_TIMEOUT_S)
+        tracer.connect(TRACER_SOCKET)
+        tracer.recv(1)
 
 
 def login_shell() -> str:
@@ -167,7 +167,7 @@ def _wait(child: int) -> int:
 
 
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
-    """Run `command` with this process's own standard streams and answer its exit status. The calling process stays in the machine."""
+    """Run `command` with this process's own standard streams and return its exit status. The calling process stays in the machine."""
     join(pid)
     _meet_tracer()
     extra = extra_environment or {}
@@ -183,15 +183,15 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
-    """Start `command` in the machine and answer the pid of a child of ours whose exit status will be the command's."""
+    """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
     # A Ctrl-C while Python runs its fork hooks would be reported and forgotten: it waits until the fork is over.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
     try:
-        door = os.fork()
+        child = os.fork()
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-    if door:
-        return door
+    if child:
+        return child
     code = NOT_ENTERED
     try:
         for source, target in ((stdin, 0), (stdout, 1), (stderr, 2)):
@@ -257,3 +257,6 @@ def _pump(master: int) -> None:
                 os.write(master, data)
             else:
                 sources.remove(0)
+
+
+TRACER_DOOR = TRACER_SOCKET  # its former name

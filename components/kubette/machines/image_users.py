@@ -1,4 +1,4 @@
-"""The machines of all clusters as users of the image store, by what stands on their disks (`oci/door.py`)."""
+"""The machines of all clusters as users of the image store, by what stands on their disks (`oci/store_protocol.py`)."""
 
 import os
 import stat
@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.machines import layout
-from kubette.oci import door, layers
+from kubette.oci import layers, store_protocol
 
 FILE_BYTES_MAX = 1 << 20
 
@@ -19,15 +19,15 @@ class User:
     no_overlay: str
 
 
-def of(place: layout.Layout) -> list[User]:
+def of(cluster_dir: layout.Layout) -> list[User]:
     return [
         User(
-            place.root.name,
-            _read(root, door.MACHINE_ID),
-            frozenset(_read(root, f"{door.RUNTIME_ROOT}/{door.IN_USE}").split()),
-            _read(root, f"{door.RUNTIME_ROOT}/{door.NO_OVERLAY}"),
+            cluster_dir.root.name,
+            _read(root, store_protocol.MACHINE_ID),
+            frozenset(_read(root, f"{store_protocol.RUNTIME_ROOT}/{store_protocol.IN_USE}").split()),
+            _read(root, f"{store_protocol.RUNTIME_ROOT}/{store_protocol.NO_OVERLAY}"),
         )
-        for root in sorted(place.root.glob("machines/*"))
+        for root in sorted(cluster_dir.root.glob("machines/*"))
     ]
 
 

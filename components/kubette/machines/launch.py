@@ -13,22 +13,22 @@ class LaunchError(ClusterError):
     """The supervisor did not start; the text says why."""
 
 
-def start(place: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
+def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
     """Daemonize a supervisor and wait until its control socket answers. Raises LaunchError."""
-    place.supervisor_log.parent.mkdir(parents=True, exist_ok=True)
+    cluster_dir.supervisor_log.parent.mkdir(parents=True, exist_ok=True)
     warm.load()  # before the fork: what this process runs on the machines next begins warm too
     # A Ctrl-C waits until there is a supervisor that can be told to stop.
     previous = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
     try:
-        answer = _fork_daemon(place, cluster, api_socket, init)
+        answer = _fork_daemon(cluster_dir, cluster, api_socket, init)
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, previous)
     if answer != "ok":
-        raise LaunchError(answer or f"the cluster's supervisor ended before it was ready; see {place.supervisor_log}")
+        raise LaunchError(answer or f"the cluster's supervisor ended before it was ready; see {cluster_dir.supervisor_log}")
 
 
-def _fork_daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str) -> str:
-    """Answers what the daemon says of itself: `ok`, or why not."""
+def _fork_daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str) -> str:
+    """Returns what the daemon says of itself: `ok`, or why not."""
     ready_read, ready_write = os.pipe()
     child = os.fork()
     if child == 0:
@@ -36,7 +36,7 @@ def _fork_daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket
             os.close(ready_read)
             os.setsid()
             if os.fork() == 0:
-                _daemon(place, cluster, api_socket, ready_write, init)
+                _daemon(cluster_dir, cluster, api_socket, ready_write, init)
         finally:
             os._exit(0)
     os.close(ready_write)
@@ -45,7 +45,7 @@ def _fork_daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket
         return answers.read()
 
 
-def _daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, ready_fd: int, init: str) -> None:
+def _daemon(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, ready_fd: int, init: str) -> None:
     """The daemon's whole life."""
     import setproctitle
 
@@ -58,8 +58,8 @@ def _daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket.sock
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
         os.chdir("/")
         os.umask(0o022)
-        machine.redirect_output(machine.open_log(place.supervisor_log))
-        lock = os.open(place.lock_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        machine.redirect_output(machine.open_log(cluster_dir.supervisor_log))
+        lock = os.open(cluster_dir.lock_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -73,7 +73,7 @@ def _daemon(place: layout.Layout, cluster: spec.Cluster, api_socket: socket.sock
             os.write(ready_fd, b"ok")
             os.close(ready_fd)
 
-        supervisor.Supervisor(place, cluster, api_socket, init).run(ready)
+        supervisor.Supervisor(cluster_dir, cluster, api_socket, init).run(ready)
         code = 0
     except BaseException as error:
         import traceback

@@ -15,7 +15,7 @@ IMAGE_STORE = ".images"  # no cluster can have this name
 
 
 def home() -> Path:
-    """The folder of all clusters."""
+    """The directory of all clusters."""
     configured = os.environ.get("KUBETTE_HOME")
     return Path(configured).absolute() if configured else Path.home() / ".kubette"
 
@@ -41,12 +41,12 @@ class Layout:
 
     @property
     def ssh_socket(self) -> Path:
-        """The door between the machines, shown to each of them."""
+        """The socket for ssh between the machines, shown to each of them."""
         return self.root / "ssh.sock"
 
     @property
     def image_socket(self) -> Path:
-        """The door at which machines ask for images."""
+        """The socket at which machines ask for images."""
         return self.root / "images.sock"
 
     @property

@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base import hostname
-from kubette.machines import cgroups, clocks, controllers, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
-from kubette.oci import door as image_door
+from kubette.machines import cgroup_controllers, cgroups, clocks, etc_files, layout, namespaces, network, real_node, root_tree, spec, ssh
+from kubette.oci import store_protocol
 from kubette.stdx import saved_text
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
@@ -39,7 +39,7 @@ class Boot:
 
 
 def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
-    """Start a machine. Answers the builder's pid and the socket of its reports."""
+    """Start a machine. Returns the builder's pid and the socket of its reports."""
     ours, theirs = socket.socketpair()
     builder = os.fork()
     if builder:
@@ -89,7 +89,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     hierarchies = []
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
-        hierarchies = controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
+        hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
     elif boot.cluster.has_containerd:  # runc would make its groups among the host's
         raise OSError(f"cannot enter the control group {boot.cgroup}")
     namespaces.unshare(kinds)
@@ -101,7 +101,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         return
     code = 1
     try:
-        code = _pid_1(boot, channel, lambda: controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)))
+        code = _pid_1(boot, channel, lambda: cgroup_controllers.mount_own(hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)))
     except BaseException as error:
         # After `up` the socket is closed and the console is where PID 1 complains.
         try:
@@ -125,8 +125,8 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     root = boot.layout.machine_root(boot.machine.name)
     root.mkdir(parents=True, exist_ok=True)
     root_tree.seed(root, boot.machine, boot.cluster)
-    doors = {ssh.DOOR: boot.layout.ssh_socket, image_door.SOCKET: boot.layout.image_socket}
-    root_tree.assemble(root, boot.layout, doors, clocks.prepare(boot.layout, boot.machine.name))
+    sockets = {ssh.SOCKET: boot.layout.ssh_socket, store_protocol.SOCKET: boot.layout.image_socket}
+    root_tree.assemble(root, boot.layout, sockets, clocks.prepare(boot.layout, boot.machine.name))
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()

@@ -182,7 +182,7 @@ def _subordinate_ranges(uid: int) -> tuple[tuple[int, int], tuple[int, int]] | N
 
 
 def _start_id_mapper(pid: int, uid: int, gid: int, uids: tuple[int, int], gids: tuple[int, int]):  # type: ignore[no-untyped-def]
-    """Fork a child outside the new user namespace that will map the ranges into it; answers a function: go, and did it work."""
+    """Fork a child outside the new user namespace that will map the ranges into it; returns a function: go, and did it work."""
     go_read, go_write = os.pipe()
     child = os.fork()
     if child == 0:

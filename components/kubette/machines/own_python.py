@@ -1,7 +1,7 @@
 """A Python that finds this package on every machine.
 
-`pip install --user` puts it below the user's home, PYTHONPATH may name any folder, and a virtual environment may lead to its Python by a link in ~/.local/bin. The machines have neither
-that home nor that variable. So `kubette up` goes on in an environment of the cluster's, which is no more than a link to Python itself and the names of the folders.
+`pip install --user` puts it below the user's home, PYTHONPATH may name any directory, and a virtual environment may lead to its Python by a link in ~/.local/bin. The machines have neither
+that home nor that variable. So `kubette up` goes on in an environment of the cluster's, which is no more than a link to Python itself and the names of the directories.
 """
 
 import os
@@ -18,7 +18,7 @@ _ENTERED = "KUBETTE_OWN_PYTHON"
 
 
 def personal_folders(path: Sequence[str], environ: Mapping[str, str], user_site: str, package_root: str) -> list[str]:
-    """The folders of sys.path that only this user's processes have; none when the package is not in one of them."""
+    """The directories of sys.path that only this user's processes have; none when the package is not in one of them."""
     named = [os.path.abspath(folder) for folder in environ.get("PYTHONPATH", "").split(os.pathsep) if folder]
     found = [folder for folder in path if folder in (*named, user_site)]
     return found if package_root in found else []
@@ -35,7 +35,7 @@ def folders() -> list[str]:
 
 
 def write(target: Path, named: Sequence[str]) -> Path:
-    """The environment, in `target`; answers its Python."""
+    """The environment, in `target`; returns its Python."""
     python = target / "bin/python"
     base = interpreter.python_hops()[-1]
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(target), "platbase": str(target)}))

@@ -26,7 +26,7 @@ PACKAGE_COMMANDS = ("apt", "apt-get", "apt-cache", "apt-mark")
 STAND_INS = {"nslookup": "kubette.runtime.stand_ins.nslookup"}
 
 # In place of the host's: `ssh node01` and `scp file node01:` lead to the cluster's own machines.
-DOOR = {"ssh": "kubette.machines.ssh", "scp": "kubette.machines.scp"}
+SSH_CLIENTS = {"ssh": "kubette.machines.ssh", "scp": "kubette.machines.scp"}
 
 # What systemd-sysv ships, spoken to our init.
 POWER_COMMANDS = ("halt", "poweroff", "reboot", "shutdown")
@@ -88,7 +88,7 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     for name in PACKAGE_COMMANDS:
         _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
     missing = {name: module for name, module in STAND_INS.items() if host_program(name) is None}
-    for name, module in (missing | DOOR).items():
+    for name, module in (missing | SSH_CLIENTS).items():
         _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m {module} "$@"\n')
     if real_date := host_program("date"):
         # Ours calls the host's, so it must come earlier on the PATH and must not cover it.
@@ -130,3 +130,6 @@ def _write_script(path: Path, text: str) -> None:
 
 if __name__ == "__main__":
     write(Path(sys.argv[1]), programs.COMPONENTS)
+
+
+DOOR = SSH_CLIENTS  # its former name

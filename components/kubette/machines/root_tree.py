@@ -1,8 +1,8 @@
 """A machine's file tree: made once (`seed`), put together at each boot (`assemble`).
 
-The machine's root is its own folder on the host, so that whatever is written survives a reboot; over it come read-only views of the
+The machine's root is its own directory on the host, so that whatever is written survives a reboot; over it come read-only views of the
 host's system directories, our programs laid over /usr/bin, and fresh /run, /tmp, /proc, /sys and /dev. Of the host's /etc only what
-programs need to run is copied, of its homes nothing is seen but the folders of Python and of kubette itself.
+programs need to run is copied, of its homes nothing is seen but the directories of Python and of kubette itself.
 """
 
 import contextlib
@@ -125,15 +125,15 @@ def write_units(target: Path) -> None:
             copy.chmod(0o644)
 
 
-def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock: Path) -> None:
+def assemble(root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path) -> None:
     """Put the tree together and make it the root. Called by the machine's PID 1, in its own mount and pid namespaces."""
     namespaces.make_mounts_private()
     namespaces.bind(root, root)
     os.chdir(root)
-    system_directories.assemble(root, place.programs)
+    system_directories.assemble(root, cluster_dir.programs)
     # Before the trees: Python or the state may well live under the host's /tmp.
     _fresh_directories(root)
-    system_directories.lay_units(root, place.programs)
+    system_directories.lay_units(root, cluster_dir.programs)
     for tree in interpreter.trees():
         target = root / tree.relative_to("/")
         target.mkdir(parents=True, exist_ok=True)
@@ -142,10 +142,10 @@ def assemble(root: Path, place: layout.Layout, doors: dict[str, Path], own_clock
             # Containers that run as another user have to pass through to the interpreter.
             (root / "root").chmod(0o711)
     _devices(root)
-    _doors(root, doors)
+    _bind_sockets(root, sockets)
     (root / clock.FOLDER.lstrip("/")).mkdir()
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
-    namespaces.bind(place.image_store, root / IMAGE_STORE, read_only=True)
+    namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
     namespaces.pivot_root(root)
     _protect_host()
     # As systemd has it: mounts on the machine reach its containers (mountPropagation).
@@ -165,9 +165,9 @@ def _fresh_directories(root: Path) -> None:
         namespaces.bind("/sys", root / "sys", read_only=True)
 
 
-def _doors(root: Path, doors: dict[str, Path]) -> None:
-    """The supervisor's sockets by their paths on the machine, in a folder that only root may enter."""
-    for path, source in doors.items():
+def _bind_sockets(root: Path, sockets: dict[str, Path]) -> None:
+    """The supervisor's sockets by their paths on the machine, in a directory that only root may enter."""
+    for path, source in sockets.items():
         target = root / path.lstrip("/")
         target.parent.mkdir(mode=0o700, exist_ok=True)
         target.touch()

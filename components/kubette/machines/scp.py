@@ -168,7 +168,7 @@ def _add(stream: tarfile.TarFile, file: str, name: str) -> None:
 
 
 def take(target: str, must_be_folder: bool, preserve: bool, stream: BinaryIO) -> int:
-    """The other end: into `target` when that is a folder, else one source under that name."""
+    """The other end: into `target` when that is a directory, else one source under that name."""
     target = os.path.expanduser(target)
     into = os.path.isdir(target)
     if must_be_folder and not into:

@@ -215,7 +215,7 @@ def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
 
 
 def check_name(name: str) -> None:
-    """A cluster's name is a DNS label of at most 40 characters: it becomes a folder, a context and part of process titles."""
+    """A cluster's name is a DNS label of at most 40 characters: it becomes a directory, a context and part of process titles."""
     if not _NAME.fullmatch(name) or len(name) > 40:
         raise SpecError(
             f'invalid name "{name}": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or "-", '

@@ -1,6 +1,6 @@
 """`ssh node01`, typed on a machine: a login shell or a command on another machine of the cluster, as root.
 
-Its counterpart is `ssh_door`. It takes ssh's options and needs none of them: there are no keys, no known hosts and no ports here.
+Its counterpart is `ssh_server`. It takes ssh's options and needs none of them: there are no keys, no known hosts and no ports here.
 """
 
 import json
@@ -12,7 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-DOOR = "/run/kubette/ssh.sock"
+SOCKET = "/run/kubette/ssh.sock"
+DOOR = SOCKET  # its former name
 FAILED = 255
 USAGE = "usage: ssh [-46AaCfGgKkMNnqsTtVvXxYy] [-F configfile] [-i identity_file]\n           [-l login_name] [-o option] [-p port] destination [command [argument ...]]"
 LETTERS = "46AaCKkqTtvXxYyn"
@@ -95,18 +96,18 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
     if host in ("localhost", "127.0.0.1", "::1"):
         host = os.uname().nodename
     name = machine_of(host, Path("/etc/hosts").read_text())
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         try:
-            door.connect(DOOR)
+            connection.connect(SOCKET)
         except OSError:  # in a pod, or as another user than root
             return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
         stdin = os.open("/dev/null", os.O_RDONLY) if destination.no_input else 0
         # As ssh has it: a command gets no terminal unless -t asks for one, a login gets one.
         terminal = destination.terminal if destination.terminal is not None else not destination.command
         request = {"machine": name, "command": as_user(destination), "term": environment.get("TERM", "dumb"), "terminal": terminal}
-        socket.send_fds(door, [json.dumps(request).encode()], [stdin, 1, 2])
-        signal.signal(signal.SIGWINCH, lambda *_: door.send(b"w"))
-        with door.makefile("rb") as answers:
+        socket.send_fds(connection, [json.dumps(request).encode()], [stdin, 1, 2])
+        signal.signal(signal.SIGWINCH, lambda *_: connection.send(b"w"))
+        with connection.makefile("rb") as answers:
             line = answers.readline()
     answer = json.loads(line) if line else {"error": "closed"}
     match answer.get("error"):
@@ -130,7 +131,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """The program ssh of a machine."""
     words = list(sys.argv[1:] if argv is None else argv)
     if words == ["-V"]:
-        print("kubette ssh: the door between the machines of a cluster", file=sys.stderr)
+        print("kubette ssh: runs commands between the machines of a cluster", file=sys.stderr)
         return 0
     try:
         return run(parse(words), os.environ)

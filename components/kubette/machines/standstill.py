@@ -18,7 +18,7 @@ _SHARED_MAPPING = re.compile(rb"^\S+ .w.s \S+ \S+ (\d+)", re.MULTILINE)
 
 @contextlib.contextmanager
 def of_cluster(control: client.Control) -> Iterator[set[int]]:
-    """Answers the inodes that its processes can write through memory. A machine that was paused stays so. Raises ControlError."""
+    """Returns the inodes that its processes can write through memory. A machine that was paused stays so. Raises ControlError."""
     machines = control.status()["machines"]
     with contextlib.ExitStack() as afterwards:
         for machine in machines:

@@ -20,7 +20,21 @@ from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.programs import PROGRAMS
-from kubette.machines import cgroups, doors, image_door, layout, machine, namespaces, network, power, processes, programs, root_tree, spec, ssh_door
+from kubette.machines import (
+    cgroups,
+    image_server,
+    layout,
+    machine,
+    namespaces,
+    network,
+    power,
+    processes,
+    programs,
+    root_tree,
+    spec,
+    ssh_server,
+    supervisor_sockets,
+)
 from kubette.machines.event_loop import EventLoop, Timer
 from kubette.machines.gateway import app as gateway
 from kubette.machines.power import State
@@ -103,8 +117,8 @@ class Slot:
 class Supervisor:
     """Owns the machines of one cluster."""
 
-    def __init__(self, place: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
-        self._layout = place
+    def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
+        self._layout = cluster_dir
         self._cluster = cluster
         self._api_socket = api_socket
         self._init = init or PROGRAMS[INIT]
@@ -145,8 +159,8 @@ class Supervisor:
         self._start_gateway()
         sockets: dict[Path, Callable[[socket.socket], None]] = {
             self._layout.control_socket: self._accept,
-            self._layout.ssh_socket: lambda listener: self._open_door(listener, lambda client: ssh_door.answer(client, self._init_pid)),
-            self._layout.image_socket: lambda listener: self._open_door(listener, self._answer_about_images),
+            self._layout.ssh_socket: lambda listener: self._accept_client(listener, lambda client: ssh_server.answer(client, self._init_pid)),
+            self._layout.image_socket: lambda listener: self._accept_client(listener, self._answer_about_images),
         }
         listeners = [self._listen(path, accept) for path, accept in sockets.items()]
         ready()
@@ -173,15 +187,15 @@ class Supervisor:
         self._loop.on_readable(listener.fileno(), lambda: accept(listener))
         return listener
 
-    def _open_door(self, listener: socket.socket, answer: Callable[[socket.socket], None]) -> None:
+    def _accept_client(self, listener: socket.socket, answer: Callable[[socket.socket], None]) -> None:
         try:
             sock, _ = listener.accept()
         except OSError:
             return
-        doors.serve(sock, answer)
+        supervisor_sockets.serve(sock, answer)
 
     def _answer_about_images(self, client: socket.socket) -> None:
-        image_door.answer(client, self._layout, self._cluster)
+        image_server.answer(client, self._layout, self._cluster)
 
     def _init_pid(self, name: str) -> int:
         slot = self._slots[name]

@@ -1,7 +1,7 @@
 """A faithful copy of a machine's disk: owners, modes, times, attributes, hard links, holes, and the whiteouts of overlays.
 
 It can be brought up to date, so that most of it is made while the machine runs and only the rest while it stands still. Whoever writes
-there is not trusted: every step is relative to an open folder, and no link is followed.
+there is not trusted: every step is relative to an open directory, and no link is followed.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ _CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, er
 
 
 class TreeCopy:
-    """Of the folder `source` at `target`, which must not exist. Raises OSError with the path that could not be copied."""
+    """Of the directory `source` at `target`, which must not exist. Raises OSError with the path that could not be copied."""
 
     def __init__(self, source: Path, target: Path) -> None:
         self._source = source

@@ -1,4 +1,4 @@
-"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a folder."""
+"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a directory."""
 
 import contextlib
 import functools
@@ -64,7 +64,7 @@ class _Folder:
 
 @contextlib.contextmanager
 def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
-    """The images of a file, a folder or a stream. What cannot be read in place passes through a nameless file in `scratch`."""
+    """The images of a file, a directory or a stream. What cannot be read in place passes through a nameless file in `scratch`."""
     with contextlib.ExitStack() as stack:
         if isinstance(source, Path) and source.is_dir():
             yield _images(_Folder(source))

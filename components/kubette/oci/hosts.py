@@ -46,7 +46,7 @@ def default(registry: str) -> Host:
 
 
 def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
-    """Mirrors in their order, then the registry itself; empty where no folder says anything of it."""
+    """Mirrors in their order, then the registry itself; empty where no directory says anything of it."""
     names = [registry.replace(":", "_") + "_"] if ":" in registry else []
     for place in (folder / name for folder in folders for name in (*names, registry, "_default")):
         try:

@@ -10,13 +10,13 @@ from kubette.oci.errors import ImageError
 from kubette.stdx import files
 
 FILE = "index.json"
-UNSYNCED = "unsynced"  # in a layer's folder until its files are known to be on the disk; holds the id of the boot that wrote them
+UNSYNCED = "unsynced"  # in a layer's directory until its files are known to be on the disk; holds the id of the boot that wrote them
 
 
 @dataclass(slots=True)
 class Image:
     configuration: manifests.Configuration
-    layers: list[str]  # names of folders, the lowest first
+    layers: list[str]  # names of directories, the lowest first
     size: int  # as it was packed
     owners: str  # `id_maps.fingerprint` of who unpacked it
     directories: dict[str, list[int]]  # `Stack.covered_directories`

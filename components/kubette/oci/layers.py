@@ -1,6 +1,6 @@
 """Unpacked layers, and the tree that a stack of them makes, read without mounting it.
 
-A layer is a folder with `fs`, its files in the form that overlayfs wants, and `layer.json`. Paths inside a tree begin with a slash; its root is "".
+A layer is a directory with `fs`, its files in the form that overlayfs wants, and `layer.json`. Paths inside a tree begin with a slash; its root is "".
 """
 
 import errno

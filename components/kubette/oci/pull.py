@@ -97,7 +97,7 @@ def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Reposi
 
 
 def _most_telling(failures: Sequence[ImageError]) -> ImageError:
-    """An answer says more than none, and the registry's more than a mirror's. A missing route says least."""
+    """A response says more than none, and the registry's more than a mirror's. A missing route says least."""
     if not failures:
         return NotFound("no hosts with that capability in hosts.toml: not found")
     return min(reversed(failures), key=lambda error: (isinstance(error, Unreachable), isinstance(error, NoRoute)))

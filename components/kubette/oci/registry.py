@@ -88,7 +88,7 @@ class Repository:
                 position += len(piece)
 
     def _request(self, method: str, path: str, headers: dict[str, str] | None = None) -> Response:
-        """The answer after logging in and waiting, as far as these help."""
+        """The response after logging in and waiting, as far as these help."""
         accept = {"Accept": ", ".join([*manifests.MEDIA_TYPES, "*/*"]), **(headers or {})}
         authorized: set[str] = set()
         retries = 0

@@ -4,7 +4,7 @@
     layers/NAME/      a layer, by the digest of its uncompressed archive; renamed into place when it is whole and verified
     incoming/         layers that are being made, their locks, and downloads that broke
 
-Who adds holds `lock` shared, who deletes files holds it alone. The folder is closed to other users: there are setuid programs in it.
+Who adds holds `lock` shared, who deletes files holds it alone. The directory is closed to other users: there are setuid programs in it.
 """
 
 import contextlib
@@ -134,7 +134,7 @@ class Store:
                     mark.unlink(missing_ok=True)
 
     def sweep(self) -> int:
-        """Delete what belongs to no image, once nobody is adding one. Answers the bytes of the layers."""
+        """Delete what belongs to no image, once nobody is adding one. Returns the bytes of the layers."""
         freed = 0
         with self._lock("lock"):
             needed = {name for image in index.read(self.root).images.values() for name in image.layers}

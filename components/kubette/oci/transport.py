@@ -51,7 +51,7 @@ class Transport:
         self._inner = inner
 
     def send(self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
-        """The answer, whatever its status; closing it closes the connection. Raises ImageError."""
+        """The response, whatever its status; closing it closes the connection. Raises ImageError."""
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
             return self._send(host, method, urllib.parse.urlsplit(url), headers, body)
@@ -89,7 +89,7 @@ class Transport:
             connection.request(method, target, body, {"Host": url.netloc, "Connection": "close", **headers})
             return connection.getresponse()
         finally:
-            sock.close()  # the answer's own file keeps it open
+            sock.close()  # the response's own file keeps it open
 
     def _connect(self, url: urllib.parse.SplitResult) -> tuple[socket.socket, urllib.parse.SplitResult | None]:
         name, port = _address(url)

@@ -110,7 +110,7 @@ def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
     raft.uncommitted_size += size
     term = raft.term
     index = raft.log.last_index
-    raft.log.append([Entry(term, index + place, entry.data, entry.type) for place, entry in enumerate(entries, 1)])
+    raft.log.append([Entry(term, index + position, entry.data, entry.type) for position, entry in enumerate(entries, 1)])
     return True
 
 
@@ -121,16 +121,16 @@ def _propose(raft: Member, message: Message) -> None:
         raise ProposalDropped(f"transfer of leadership to {raft.lead_transferee:x} is in progress")
     entries = list(message.entries)
     pending = raft.pending_conf_index
-    for place, entry in enumerate(entries, 1):
+    for position, entry in enumerate(entries, 1):
         if entry.type is EntryType.NORMAL:
             continue
         leaves = entry.type is EntryType.CONF_CHANGE_V2 and not entry.data
         if pending > raft.log.applied or raft.tracker.config.joint != leaves:
             # One change at a time: the entry keeps its place, but changes nothing.
             raft.note(f"{raft.id:x} ignoring conf change: pending at index {pending}, applied {raft.log.applied}, joint {raft.tracker.config.joint}")
-            entries[place - 1] = Entry(0, 0)
+            entries[position - 1] = Entry(0, 0)
         else:
-            pending = raft.log.last_index + place
+            pending = raft.log.last_index + position
     if not append_entries(raft, entries):
         raise ProposalDropped("too much is uncommitted")
     raft.pending_conf_index = pending
@@ -170,7 +170,7 @@ def broadcast_append(raft: Member) -> None:
 
 
 def _maybe_send_append(raft: Member, node: int, progress: Progress, send_if_empty: bool) -> bool:
-    """Send what the member lacks, if it may be sent to; answers whether anything was."""
+    """Send what the member lacks, if it may be sent to; returns whether anything was."""
     if progress.is_paused():
         return False
     previous = progress.next - 1

@@ -59,7 +59,7 @@ class Progress:
         self.state = State.PROBE
         self.pending_snapshot = 0
         self.recent_active = False
-        self.flow_paused = False  # one probe is out, or the window is full: wait for an answer or a heartbeat's
+        self.flow_paused = False  # one probe is out, or the window is full: wait for a response or a heartbeat's
         self.inflights = inflights
         self.is_learner = is_learner
 
@@ -102,7 +102,7 @@ class Progress:
             raise AssertionError(f"sending entries in state {self.state}")
 
     def maybe_update(self, index: int) -> bool:
-        """The member acknowledged everything up to `index`; answers whether that is news."""
+        """The member acknowledged everything up to `index`; returns whether that is news."""
         if index <= self.match:
             return False
         self.match = index
@@ -111,7 +111,7 @@ class Progress:
         return True
 
     def maybe_decr_to(self, rejected: int, hint: int) -> bool:
-        """The member refused the entries after `rejected`; answers False when the refusal is stale."""
+        """The member refused the entries after `rejected`; returns False when the refusal is stale."""
         if self.state is State.REPLICATE:
             if rejected <= self.match:
                 return False

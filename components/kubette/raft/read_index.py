@@ -37,7 +37,7 @@ class ReadOnly:
         return True
 
     def recv_ack(self, node: int, context: bytes) -> dict[int, bool]:
-        """A member confirmed the heartbeat that carried `context`; answers all who did."""
+        """A member confirmed the heartbeat that carried `context`; returns all who did."""
         pending = self._pending.get(context)
         if pending is None:
             return {}

@@ -1,4 +1,4 @@
-"""Limits of containers, where the machine has control groups with controllers (`crictl info` says which).
+"""Limits of containers, where the machine has cgroups with controllers (`crictl info` says which).
 
 Accounting does not depend on them (`stats`).
 """

@@ -22,7 +22,7 @@ from google.protobuf import json_format
 
 from kubette.component_base import logs
 from kubette.cri import api_pb2
-from kubette.oci import door, layers
+from kubette.oci import layers, store_protocol
 from kubette.runtime import accounts, cgroups, device_access, images, launch_spec, records, sandboxes, seccomp, units, volume_sources
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
@@ -124,7 +124,7 @@ class Containers:
         used: set[str] = set()
         for container in self.store:
             used.update([container.status.image_id, *container.status.volume_image_ids])
-        files.write_atomic(self._settings.root / door.IN_USE, "".join(f"{image_id}\n" for image_id in used))
+        files.write_atomic(self._settings.root / store_protocol.IN_USE, "".join(f"{image_id}\n" for image_id in used))
 
     def _volume_sources(self, container: records.Container) -> dict[str, dict[str, Any]]:
         """Find or create what each of the container's mounts shows."""
@@ -133,7 +133,7 @@ class Containers:
             if mount.HasField("image"):
                 image = volume_sources.find_image(mount, self._images)
                 container.status.volume_image_ids.append(image.id)
-                refusal_file = str(self._settings.root / door.NO_OVERLAY)
+                refusal_file = str(self._settings.root / store_protocol.NO_OVERLAY)
                 content = volume_sources.image_content(image, mount.image_sub_path, refusal_file)
                 sources[mount.container_path] = {"content": content}
             else:
@@ -174,7 +174,7 @@ class Containers:
             "layers": image.layers,
             "directories": image.stored.directories,
             "volumes": launch_spec.own_volumes(config, image.stored.configuration.volumes),
-            "refusal_file": str(self._settings.root / door.NO_OVERLAY),
+            "refusal_file": str(self._settings.root / store_protocol.NO_OVERLAY),
         }
         return launch_spec.Content({"image": tree}, {}, accounts.Tables(stack.text("/etc/passwd"), stack.text("/etc/group")))
 
@@ -327,7 +327,7 @@ class Containers:
         return self._settings.layer(container.id)
 
     async def wait_exit(self, container: records.Container) -> int:
-        """Block until the container has ended; answers its exit code."""
+        """Block until the container has ended; returns its exit code."""
         if container.status.state == api_pb2.CONTAINER_RUNNING:
             await self._exited.setdefault(container.id, asyncio.Event()).wait()
         return container.status.exit_code
@@ -335,7 +335,7 @@ class Containers:
     # -- what init tells
 
     def unit_changed(self, container: records.Container, unit: dict[str, Any]) -> bool:
-        """Take over what init says of a container's unit; answers whether it has now ended."""
+        """Take over what init says of a container's unit; returns whether it has now ended."""
         status = container.status
         if container.id in self._starting:
             self._starting[container.id] = unit

@@ -1,11 +1,11 @@
-"""The host's image store as one machine sees it: read through a read-only mount, changed by asking at the door (`oci/door.py`)."""
+"""The host's image store as one machine sees it: read through a read-only mount, changed by requests to the supervisor (`oci/store_protocol.py`)."""
 
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.oci import door, door_client, errors, hosts, index, layers
+from kubette.oci import errors, hosts, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
 from kubette.stdx import clock, id_maps
@@ -20,11 +20,11 @@ SILENCE_S = 60.0  # After a registry has timed out, the store's copies are used 
 class HostStore:
     """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
 
-    def __init__(self, now: clock.Clock, root: Path = Path(door.STORE), socket: str = door.SOCKET) -> None:
+    def __init__(self, now: clock.Clock, root: Path = Path(store_protocol.STORE), socket: str = store_protocol.SOCKET) -> None:
         self._clock = now
         self._root = root
         self._socket = socket
-        self._machine = _text(door.MACHINE_ID).strip()
+        self._machine = _text(store_protocol.MACHINE_ID).strip()
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
         self._silent_until: dict[str, float] = {}
@@ -82,7 +82,7 @@ class HostStore:
 
     async def _ask(self, **request: Any) -> Any:
         try:
-            return await door_client.ask({**request, "machine": self._machine}, self._socket)
+            return await store_client.ask({**request, "machine": self._machine}, self._socket)
         finally:
             self._version = object()  # two changes within one tick of the file system's clock may look alike
 

@@ -53,7 +53,7 @@ class ImageService:
         return api_pb2.RemoveImageResponse()
 
     async def ImageFsInfo(self, request: api_pb2.ImageFsInfoRequest) -> api_pb2.ImageFsInfoResponse:
-        # The catalogue's images take no room. Store and machines are in one folder of the host, so on one file system.
+        # The catalogue's images take no room. Store and machines are in one directory of the host, so on one file system.
         used, inodes = self._store.host.usage()
         usage = api_pb2.FilesystemUsage(
             timestamp=int(self._clock.wall() * 1e9),

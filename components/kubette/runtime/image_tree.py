@@ -60,7 +60,7 @@ def _report(path: str, refusal: str) -> None:
 
 
 def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
-    """Answers why not, or nothing."""
+    """Returns why not, or nothing."""
     os.makedirs(work, exist_ok=True)
     # The options must fit into one page: the numbers of descriptors are the shortest names there are.
     fds = [os.open(path, os.O_PATH) for path in (upper, work, *trees)]

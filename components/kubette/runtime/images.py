@@ -131,7 +131,7 @@ class Images:
         return next((one for one in self if key in one.names or (len(bare) >= 12 and one.id.removeprefix("sha256:").startswith(bare))), None)
 
     async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
-        """Answers the image's id. Raises CriError in containerd's words."""
+        """Returns the image's id. Raises CriError in containerd's words."""
         try:
             wanted = reference.parse(text)
         except reference.InvalidReference as error:

@@ -116,7 +116,7 @@ class PodNetwork:
     # -- attachment
 
     def attach(self, sandbox_id: str, namespace: str, ports: list[dict[str, Any]]) -> str:
-        """Give a namespace its interface and address; answers the address. Undone on failure."""
+        """Give a namespace its interface and address; returns the address. Undone on failure."""
         addresses = self._addresses()
         address = addresses.reserve(sandbox_id)
         try:

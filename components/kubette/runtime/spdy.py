@@ -86,7 +86,7 @@ class Connection:
     # -- what arrives
 
     def feed(self, data: bytes) -> list[Event]:
-        """Take bytes; answer what happened. Raises ProtocolError."""
+        """Take bytes; return what happened. Raises ProtocolError."""
         self._buffer += data
         events: list[Event] = []
         while len(self._buffer) >= 8:

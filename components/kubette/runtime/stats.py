@@ -1,6 +1,6 @@
 """Usage of containers and pods, from /proc: CPU by processes' own clocks, memory by their proportional share, network by the pod's interface.
 
-Control groups are not asked: without root there are none to ask, and the figures must mean the same on every machine. Processes belong to a container by its
+Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine. Processes belong to a container by its
 PID namespace, or, where it shares one, by descent. What a process shares with others (a warm-started program shares most of it) counts proportionally.
 """
 

@@ -1,4 +1,4 @@
-"""Paths below a folder that somebody else writes to, opened so that no link leads out of it, whenever it is put there (openat2's RESOLVE_NO_SYMLINKS).
+"""Paths below a directory that somebody else writes to, opened so that no link leads out of it, whenever it is put there (openat2's RESOLVE_NO_SYMLINKS).
 
 As text such a path is `FOLDER/./REST`: to everybody else the same path, to us the place from which on there must be no link.
 """

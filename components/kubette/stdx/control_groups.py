@@ -1,4 +1,4 @@
-"""Limits and counters of a machine's control groups, the same for version 1 (a hierarchy for each controller) and version 2 (one for all).
+"""Limits and counters of a machine's cgroups, the same for version 1 (a hierarchy for each controller) and version 2 (one for all).
 
 A group is named by its path, as /proc/PID/cgroup shows it. What the machine has no controller for is left out; `Tree.controllers` says what it has.
 """

@@ -43,7 +43,7 @@ class Watcher:
         os.close(self._fd)
 
     def add(self, path: str, mask: int) -> int:
-        """Watch a path; answers the watch's number. Raises OSError."""
+        """Watch a path; returns the watch's number. Raises OSError."""
         number = int(self._libc.inotify_add_watch(self._fd, os.fsencode(path), mask))
         if number < 0:
             code = ctypes.get_errno()

@@ -27,7 +27,7 @@ def load(context: ssl.SSLContext) -> None:
 
 
 def source() -> str:
-    """Return the file or directory that authorities are read from, or an empty string if there is none."""
+    """Return the file or directory that CAs are read from, or an empty string if there is none."""
     paths = ssl.get_default_verify_paths()
     if file := _bundle() or paths.cafile:
         return file

@@ -19,10 +19,10 @@ from kubette.machines import client, clocks, layout, processes
 from kubette.testing import prepared
 
 
-def start(place: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
-    """Boot a fresh cluster at `place`, as a copy of the prepared state for its configuration."""
+def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
+    """Boot a fresh cluster in `cluster_dir`, as a copy of the prepared state for its configuration."""
     wanted = lifecycle.resolve(cluster_config.plan(config), config.to_dict())
-    hollow = hollow_nodes.read(place, wanted, config.hollow_config)
+    hollow = hollow_nodes.read(cluster_dir, wanted, config.hollow_config)
     # What a cluster may reach is decided at each start, so one state serves all network settings.
     sealed = dataclasses.replace(config, offline=True, egress="auto", host_ports=())
     changes = {"api_port": ANY_PORT, "offline": wanted.offline, "host_ports": wanted.host_ports}
@@ -33,60 +33,60 @@ def start(place: layout.Layout, config: ClusterConfig, states: prepared.States) 
         with states.of(shape, hollow.file) as state:
             if is_last_try or not state.exists():
                 prepared.discard(state)
-                _prepare(place, sealed, state)
+                _prepare(cluster_dir, sealed, state)
                 is_last_try = True
         try:
-            lifecycle.fork(state, place, changes, _silent(), source_lock=states.of(shape, hollow.file))
-            serving.wait(Api(place.kubeconfig), _started(place))
+            lifecycle.fork(state, cluster_dir, changes, _silent(), source_lock=states.of(shape, hollow.file))
+            serving.wait(Api(cluster_dir.kubeconfig), _started(cluster_dir))
             return
         except ClusterError:
             # The state of an earlier run may be damaged by a power cut, or by a CI cache that restored part of it.
-            remove(place)
+            remove(cluster_dir)
             if is_last_try:
                 raise
 
 
-def start_copy(source: layout.Layout, place: layout.Layout) -> None:
+def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
     """Boot a copy of a test's cluster."""
-    lifecycle.fork(source, place, {"api_port": ANY_PORT}, _silent())
-    serving.wait(Api(place.kubeconfig), _started(place))
+    lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
+    serving.wait(Api(cluster_dir.kubeconfig), _started(cluster_dir))
 
 
-def stop(place: layout.Layout) -> None:
-    lifecycle.stop(place, timeout_s=0.0)
+def stop(cluster_dir: layout.Layout) -> None:
+    lifecycle.stop(cluster_dir, timeout_s=0.0)
 
 
-def remove(place: layout.Layout) -> None:
-    lifecycle.delete(place)
+def remove(cluster_dir: layout.Layout) -> None:
+    lifecycle.delete(cluster_dir)
 
 
 def _silent() -> Progress:
     return Progress(io.StringIO())
 
 
-def _prepare(place: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
-    """Create a cluster at `place`, stop it so that its next boot has nothing to wait for, and move it to `state`."""
+def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
+    """Create a cluster in `cluster_dir`, stop it so that its next boot has nothing to wait for, and move it to `state`."""
     try:
-        cluster = lifecycle.create(dataclasses.replace(config, name=place.root.name, api_port=ANY_PORT), _silent())
-        api = Api(place.kubeconfig)
+        cluster = lifecycle.create(dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent())
+        api = Api(cluster_dir.kubeconfig)
         serving.wait_rolled_out(api)
-        serving.wait(api, _started(place))
-        _stop_leaders(place)
-        leader_leases.release(place.kubeconfig, {machine.name: math.inf for machine in cluster.machines})
-        stop(place)
-        place.root.rename(state.root)
+        serving.wait(api, _started(cluster_dir))
+        _stop_leaders(cluster_dir)
+        leader_leases.release(cluster_dir.kubeconfig, {machine.name: math.inf for machine in cluster.machines})
+        stop(cluster_dir)
+        cluster_dir.root.rename(state.root)
     finally:
-        remove(place)
+        remove(cluster_dir)
 
 
-def _started(place: layout.Layout) -> float:
-    with client.Control(place) as control:
-        return min(clocks.read(place, machine["name"]).wall_at(machine["startedAt"]) for machine in control.status()["machines"])
+def _started(cluster_dir: layout.Layout) -> float:
+    with client.Control(cluster_dir) as control:
+        return min(clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"]) for machine in control.status()["machines"])
 
 
-def _stop_leaders(place: layout.Layout) -> None:
+def _stop_leaders(cluster_dir: layout.Layout) -> None:
     """And all who would take a lease that is free."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         machines = control.status()["machines"]
     for pid in (pid for machine in machines for pid in processes.of_machine(machine["pid"])):
         try:

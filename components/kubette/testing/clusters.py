@@ -162,7 +162,7 @@ class Clusters:
         return self._hand_out(cluster)
 
     def _made(self, order: Order) -> Cluster:
-        self._alive.append(Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.place))))
+        self._alive.append(Cluster(order.wait(), self._project, lambda source: self._own(self._daemon().fork(source.cluster_dir))))
         return self._alive[-1]
 
     def _hand_out(self, cluster: Cluster) -> Cluster:
@@ -180,7 +180,7 @@ class Clusters:
         if cluster in self._alive:
             self._alive.remove(cluster)
             cluster.close()
-            self._daemon().remove(cluster.place).wait()
+            self._daemon().remove(cluster.cluster_dir).wait()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:

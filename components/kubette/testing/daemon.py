@@ -68,16 +68,16 @@ class Daemon:
         os.close(answer_fd)
 
     def _outcome(self, order: dict[str, Any]) -> str | None:
-        place = layout.of(order["name"])
+        cluster_dir = layout.of(order["name"])
         try:
             if order["do"] == "start":
-                booting.start(place, ClusterConfig.from_dict(order["settings"]), self._states)
+                booting.start(cluster_dir, ClusterConfig.from_dict(order["settings"]), self._states)
             elif order["do"] == "fork":
-                booting.start_copy(layout.of(order["source"]), place)
+                booting.start_copy(layout.of(order["source"]), cluster_dir)
             else:
-                booting.stop(place)
+                booting.stop(cluster_dir)
                 return None
-            images.mark_temporary(place, self._run.folder.name)
+            images.mark_temporary(cluster_dir, self._run.folder.name)
         except PhaseError as error:
             return "\n  ".join([str(error), *error.tail])
         except _EXPLAINED as error:
@@ -105,11 +105,11 @@ Keeper = Daemon  # the former name
 
 
 def _remove(run: runs.Run) -> None:
-    """What resists stays with the run's folder, for a later run to try again."""
+    """What resists stays with the run's directory, for a later run to try again."""
     failures = []
-    for place in run.places():
+    for cluster_dir in run.cluster_dirs():
         try:
-            booting.remove(place)
+            booting.remove(cluster_dir)
         except _EXPLAINED as error:
             failures.append(error)
     if failures:

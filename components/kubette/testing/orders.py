@@ -20,8 +20,8 @@ from kubette.testing import runs
 class Order:
     """One that was given. Waiting needs no time limit: each of the daemon's steps has one."""
 
-    def __init__(self, place: layout.Layout, answer_fd: int, run: runs.Run) -> None:
-        self.place = place
+    def __init__(self, cluster_dir: layout.Layout, answer_fd: int, run: runs.Run) -> None:
+        self.cluster_dir = cluster_dir
         self._run = run
         self._answers = os.fdopen(answer_fd, "rb")
         self._line = b""
@@ -35,7 +35,12 @@ class Order:
             raise ClusterError("\n  ".join(["the daemon of this run's clusters has ended", *tail(self._run.log)]))
         if failure := json.loads(self._line):
             raise ClusterError(failure)
-        return self.place
+        return self.cluster_dir
+
+    @property
+    def place(self) -> layout.Layout:
+        """The former name of `cluster_dir`."""
+        return self.cluster_dir
 
 
 class Orders:
@@ -66,23 +71,23 @@ class Orders:
         os.close(myself)
 
     def start(self, config: ClusterConfig) -> Order:
-        return self._give(self._run.place(next(self._numbers)), do="start", settings=config.to_dict())
+        return self._give(self._run.cluster_dir(next(self._numbers)), do="start", settings=config.to_dict())
 
     def fork(self, source: layout.Layout) -> Order:
-        return self._give(self._run.place(next(self._numbers)), do="fork", source=source.root.name)
+        return self._give(self._run.cluster_dir(next(self._numbers)), do="fork", source=source.root.name)
 
-    def remove(self, place: layout.Layout) -> Order:
-        return self._give(place, do="remove")
+    def remove(self, cluster_dir: layout.Layout) -> Order:
+        return self._give(cluster_dir, do="remove")
 
-    def _give(self, place: layout.Layout, **order: Any) -> Order:
+    def _give(self, cluster_dir: layout.Layout, **order: Any) -> Order:
         answer_fd, theirs = os.pipe()
         try:
-            socket.send_fds(self._socket, [json.dumps({**order, "name": place.root.name}).encode()], [theirs])
+            socket.send_fds(self._socket, [json.dumps({**order, "name": cluster_dir.root.name}).encode()], [theirs])
         except ConnectionError:
             pass  # who waits for the answer is told that the daemon has ended
         finally:
             os.close(theirs)
-        return Order(place, answer_fd, self._run)
+        return Order(cluster_dir, answer_fd, self._run)
 
     def close(self) -> None:
         """Returns when nothing of the run is left."""

@@ -42,12 +42,12 @@ def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
 def _faults(cluster: Cluster) -> list[str]:
     return [
         f"{datetime.datetime.fromtimestamp(one['time'], datetime.UTC):%H:%M:%S.%f} {one['event']}: {one['command']}: {one['proof']}"
-        for one in faults.read(cluster.place)[-ROWS_MAX:]
+        for one in faults.read(cluster.cluster_dir)[-ROWS_MAX:]
     ]
 
 
 def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
-    for root in sorted(cluster.place.root.glob("machines/*"))[:LOGS_MAX]:
+    for root in sorted(cluster.cluster_dir.root.glob("machines/*"))[:LOGS_MAX]:
         lines = journal.tail(root, "", 2 * LINES_OF_SYSTEM)
         for folder in sorted(root.glob("var/log/pods/kube-system_*/*")):
             lines += [f"{folder.name}: {diagnosis.content(line)}" for log in _runs(folder)[-1:] for line in tail(log, LINES_OF_SYSTEM)]
@@ -55,7 +55,7 @@ def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
 
 
 def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
-    folders = [one for one in sorted(cluster.place.root.glob("machines/*/var/log/pods/*/*")) if not one.parent.name.startswith("kube-system_")]
+    folders = [one for one in sorted(cluster.cluster_dir.root.glob("machines/*/var/log/pods/*/*")) if not one.parent.name.startswith("kube-system_")]
     for folder in folders[:LOGS_MAX]:
         pod = "/".join(folder.parent.name.split("_")[:2])
         for log in _runs(folder)[-2:]:  # the one before tells why a container crashed

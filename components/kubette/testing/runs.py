@@ -1,4 +1,4 @@
-"""A run is one pytest process that uses clusters. It has a folder in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its name."""
+"""A run is one pytest process that uses clusters. It has a directory in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its name."""
 
 import contextlib
 import fcntl
@@ -26,11 +26,15 @@ class Run:
         """What its daemon has to say."""
         return self.folder / "keeper.log"
 
-    def place(self, number: int) -> layout.Layout:
+    def cluster_dir(self, number: int) -> layout.Layout:
         return layout.Layout(self.home / f"pytest-{self.folder.name}-{number}")
 
-    def places(self) -> list[layout.Layout]:
+    def cluster_dirs(self) -> list[layout.Layout]:
         return [layout.Layout(root) for root in sorted(self.home.glob(f"pytest-{self.folder.name}-*"))]
+
+    # The former names.
+    place = cluster_dir
+    places = cluster_dirs
 
 
 def lock(folder: Path, wait: bool = True) -> int:

@@ -20,16 +20,16 @@ _REFUSED_ROWS = 3
 _PROGRAMS = {"why": "kubette.kube_scheduler.why:main"}
 
 
-def explain(place: layout.Layout, namespace: str, name: str) -> Object:
+def explain(cluster_dir: layout.Layout, namespace: str, name: str) -> Object:
     """Return the document that `kubette why -o json` prints."""
-    cluster = place.load()
-    pod = asyncio.run(_pod(admin_kubeconfig.of_cluster(place, cluster), namespace, name))
+    cluster = cluster_dir.load()
+    pod = asyncio.run(_pod(admin_kubeconfig.of_cluster(cluster_dir, cluster), namespace, name))
     return {
         "pod": meta.key(pod),
         "schedulerName": pod["spec"]["schedulerName"],
         "nodeName": pod["spec"].get("nodeName", ""),
         "schedulingGates": [gate["name"] for gate in pod["spec"].get("schedulingGates") or ()],
-        **_explanation(place, cluster, pod),
+        **_explanation(cluster_dir, cluster, pod),
     }
 
 
@@ -41,8 +41,8 @@ async def _pod(config: Path, namespace: str, name: str) -> Object:
         raise CommandError(str(error)) from None
 
 
-def _explanation(place: layout.Layout, cluster: spec.Cluster, pod: Object) -> Object:
-    with client.Control(place) as control:
+def _explanation(cluster_dir: layout.Layout, cluster: spec.Cluster, pod: Object) -> Object:
+    with client.Control(cluster_dir) as control:
         running = {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
     problem = f'no kube-scheduler on a control plane runs with the profile "{pod["spec"]["schedulerName"]}"'
     for machine in (one.name for one in cluster.control_planes if one.name in running):

@@ -1,4 +1,4 @@
-"""Rows B01-B18: backup and restore, typed as in the course on one control plane and a worker, in both styles. One story: etcd's folder changes on the way.
+"""Rows B01-B18: backup and restore, typed as in the course on one control plane and a worker, in both styles. One story: etcd's directory changes on the way.
 
 Three control planes (B20) and an etcd of its own machine (B19) are in files of their own.
 """

@@ -1,6 +1,6 @@
 """Rows E01-E13: etcd, its client, and what Kubernetes keeps there. Those of several members (E14-E16, and the unit of E11) are in test_etcd_members.py.
 
-For the first nine it is one etcd without flags, of an ordinary user, in a folder of node01; the client is the real one. That etcd is of no cluster, so these
+For the first nine it is one etcd without flags, of an ordinary user, in a directory of node01; the client is the real one. That etcd is of no cluster, so these
 run in one style only.
 """
 
@@ -22,7 +22,7 @@ FOLDER = "/tmp/etcd-v3"
 
 @dataclass
 class Standalone:
-    """Lines typed in the folder where the programs were extracted."""
+    """Lines typed in the directory where the programs were extracted."""
 
     cluster: Cluster
 

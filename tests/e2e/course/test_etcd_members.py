@@ -19,7 +19,7 @@ PATIENT = "--command-timeout=20s"  # behind SILENT: for what cannot be asked aga
 
 
 class Members:
-    """controller-0 … as processes; each in a folder of its own."""
+    """controller-0 … as processes; each in a directory of its own."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -207,7 +207,7 @@ RestartSec=5
 WantedBy=multi-user.target
 EOF"""
 CONTROLLERS = {"node01": "192.168.56.12", "node02": "192.168.56.13"}
-# An authority, and one certificate for both machines, as client and as server.
+# A CA, and one certificate for both machines, as client and as server.
 CERTIFICATES = """
 mkdir -p /etc/etcd && cd /etc/etcd && new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2'
 $new -keyout ca-key.pem -out ca.pem -subj /CN=Kubernetes 2>&1
@@ -241,7 +241,7 @@ def test_e11_the_slides_unit_starts_as_it_is_written(cluster: Cluster) -> None:
         members = cluster.typed("node02", f"{etcdctl} {client} member list")
         assert ", started, controller-0, https://192.168.56.12:2380, https://192.168.56.12:2379, false" in members
         assert ", started, controller-1, https://192.168.56.13:2380, https://192.168.56.13:2379, false" in members
-        # Neither a client nor a peer is anybody without a certificate of the authority.
+        # Neither a client nor a peer is anybody without a certificate of the CA.
         cluster.refused("node01", f"{etcdctl} --command-timeout=2s get /")
         for port in (2379, 2380):
             ask = f"curl -sS --cacert /etc/etcd/ca.pem https://192.168.56.12:{port}/version"

@@ -17,7 +17,7 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 
 KUBELET_CONFIG = {"kubeadm": "/var/lib/kubelet/config.yaml", "systemd": "/var/lib/kubelet/kubelet-config.yaml"}
-# A certificate that is read when its user starts, and its authority.
+# A certificate that is read when its user starts, and its CA.
 CLIENT = {
     "kubeadm": ("etc/kubernetes/pki/etcd/healthcheck-client.crt", "etc/kubernetes/pki/etcd/ca.crt"),
     "systemd": ("var/lib/kubernetes/etcd-client.crt", "etc/etcd/ca.crt"),

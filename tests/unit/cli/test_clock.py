@@ -24,7 +24,7 @@ from kubette.stdx.clock_setting import UNSET
 
 
 @pytest.fixture
-def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
+def cluster_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     made = layout.of("kubette")
     made.root.mkdir()
@@ -32,29 +32,29 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
     return made
 
 
-def test_looking_at_the_clock_leaves_it_unset(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_looking_at_the_clock_leaves_it_unset(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["clock"]) == 0
     assert capsys.readouterr().out.splitlines()[1:] == ["Offset:  +0s", "Speed:   1"]
-    clocks.prepare(place, "node01")
-    assert clocks.read(place) is clocks.read(place, "node01") is UNSET
+    clocks.prepare(cluster_dir, "node01")
+    assert clocks.read(cluster_dir) is clocks.read(cluster_dir, "node01") is UNSET
 
 
-def test_steps_add_up_and_machines_keep_their_skews(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
-    ClusterClock(place).skew("node01", -90)
+def test_steps_add_up_and_machines_keep_their_skews(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+    ClusterClock(cluster_dir).skew("node01", -90)
     assert main(["clock", "+1d"]) == main(["clock", "+1h30m"]) == 0
     assert capsys.readouterr().out.splitlines()[-3:] == ["Offset:  +1d1h30m", "Speed:   1", "Skew:    node01 -1m30s"]
     assert main(["clock", "-o", "json"]) == 0
     told = json.loads(capsys.readouterr().out)
     assert (told["offsetSeconds"], [machine["skewSeconds"] for machine in told["machines"]]) == (91800, [0, -90])
-    assert (clocks.prepare(place, "controlplane") / "faketime").read_text() == "+91800\n"
-    assert (clocks.prepare(place, "node01") / "faketime").read_text() == "+91710\n"
+    assert (clocks.prepare(cluster_dir, "controlplane") / "faketime").read_text() == "+91800\n"
+    assert (clocks.prepare(cluster_dir, "node01") / "faketime").read_text() == "+91710\n"
 
 
-def test_going_down_ends_a_speed_and_takes_no_time_back(place: layout.Layout) -> None:
-    clock = ClusterClock(place)
+def test_going_down_ends_a_speed_and_takes_no_time_back(cluster_dir: layout.Layout) -> None:
+    clock = ClusterClock(cluster_dir)
     clock.set_speed(1000)
     before = clock.now()
-    clocks.calm(place)
+    clocks.calm(cluster_dir)
     assert clock.setting().speed == 1
     assert clock.now() > before
 
@@ -77,19 +77,19 @@ def test_going_down_ends_a_speed_and_takes_no_time_back(place: layout.Layout) ->
         (["--name=other"], 'no cluster "other" found'),
     ],
 )
-def test_what_is_refused_changes_nothing(place: layout.Layout, capsys: pytest.CaptureFixture[str], words: list[str], cause: str) -> None:
+def test_what_is_refused_changes_nothing(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str], words: list[str], cause: str) -> None:
     assert main(["clock", *words]) == 1
     assert cause in capsys.readouterr().err
-    assert clocks.read(place) is UNSET
+    assert clocks.read(cluster_dir) is UNSET
 
 
-def test_a_damaged_setting_and_an_unknown_machine_are_named(place: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_damaged_setting_and_an_unknown_machine_are_named(cluster_dir: layout.Layout, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(CommandError, match='machine "node09" not found'):
-        ClusterClock(place).skew("node09", 1)
-    ClusterClock(place).step(1)
-    (clocks.folder(place) / "setting").write_bytes(b"1 2 \xff")
+        ClusterClock(cluster_dir).skew("node09", 1)
+    ClusterClock(cluster_dir).step(1)
+    (clocks.folder(cluster_dir) / "setting").write_bytes(b"1 2 \xff")
     assert main(["clock"]) == 1
-    assert f"cannot read the clock's setting {clocks.folder(place)}/setting" in capsys.readouterr().err
+    assert f"cannot read the clock's setting {clocks.folder(cluster_dir)}/setting" in capsys.readouterr().err
 
 
 @given(st.integers(-(10**10), 10**10))
@@ -129,23 +129,23 @@ def test_the_date_of_busybox_gets_whole_seconds(tmp_path: Path, words: list[str]
 
 @pytest.mark.slow
 @pytest.mark.parametrize("years", [2, 11])
-def test_a_start_renews_what_has_ended_also_without_kubeadm(place: layout.Layout, years: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_start_renews_what_has_ended_also_without_kubeadm(cluster_dir: layout.Layout, years: int, monkeypatch: pytest.MonkeyPatch) -> None:
     new_keys = pki.new_keys
     monkeypatch.setattr(pki, "new_keys", lambda count: new_keys(count, "ECDSA-P256"))  # RSA takes seconds
     cluster = spec.plan("kubette", 1, 1, version.DEFAULT_VERSION, style="systemd")
-    place.save(cluster)
+    cluster_dir.save(cluster)
     pairs = hard_way_certificates.issue(cluster, utc_now())
     for machine in cluster.machines:
-        tree_writer.write(place.machine_root(machine.name), hard_way_files.tree(cluster, machine, pairs, hard_way.unit_texts(), "", bytes(32)))
-    assert certificates.renew(place, cluster) == 0
-    ClusterClock(place).step(years * spans.YEAR_S)
-    admin = place.machine_root("controlplane") / cluster.admin_kubeconfig
-    assert certificates.has_ended(place, admin)
+        tree_writer.write(cluster_dir.machine_root(machine.name), hard_way_files.tree(cluster, machine, pairs, hard_way.unit_texts(), "", bytes(32)))
+    assert certificates.renew(cluster_dir, cluster) == 0
+    ClusterClock(cluster_dir).step(years * spans.YEAR_S)
+    admin = cluster_dir.machine_root("controlplane") / cluster.admin_kubeconfig
+    assert certificates.has_ended(cluster_dir, admin)
 
-    assert certificates.renew(place, cluster) > 0
-    assert certificates.ended(place) == []
+    assert certificates.renew(cluster_dir, cluster) > 0
+    assert certificates.ended(cluster_dir) == []
     assert admin.stat().st_mode & 0o777 == 0o600
-    folder = place.machine_root("controlplane") / hard_way_files.KUBERNETES
+    folder = cluster_dir.machine_root("controlplane") / hard_way_files.KUBERNETES
     for leaf_stem, authority_stem in (("kube-api-server", "ca"), ("front-proxy-client", "front-proxy-ca")):
         leaf, authority = (x509.load_pem_x509_certificate((folder / f"{stem}.crt").read_bytes()) for stem in (leaf_stem, authority_stem))
         leaf.verify_directly_issued_by(authority)

@@ -21,11 +21,11 @@ def original(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layout:
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setattr("kubette.cluster.lifecycle.interrupt_on_signals", lambda: None)
-    place = layout.of("kubette")
-    (place.machine_root("controlplane") / "etc").mkdir(parents=True)
-    (place.machine_root("controlplane") / "etc/machine-id").write_text("first\n")
-    place.save(spec.plan("kubette", 1, 0, "v1.37.1"))
-    return place
+    cluster_dir = layout.of("kubette")
+    (cluster_dir.machine_root("controlplane") / "etc").mkdir(parents=True)
+    (cluster_dir.machine_root("controlplane") / "etc/machine-id").write_text("first\n")
+    cluster_dir.save(spec.plan("kubette", 1, 0, "v1.37.1"))
+    return cluster_dir
 
 
 @pytest.mark.parametrize(

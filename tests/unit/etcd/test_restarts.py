@@ -42,7 +42,7 @@ def put(index: int, value: bytes, term: int = 1) -> Entry:
 
 
 def directory(tmp_path: Path, entries: list[Entry], committed: int) -> Path:
-    """Of member 1; answers the one of its snapshots, which is empty."""
+    """Of member 1; returns the one of its snapshots, which is empty."""
     snap_directory = tmp_path / "member" / "snap"
     snap_directory.mkdir(parents=True)
     bootstrap.write_log(tmp_path / "member" / "wal", 1, 1, HardState(1, 0, committed), entries, SYSTEM_DISK)

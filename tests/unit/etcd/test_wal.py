@@ -13,7 +13,7 @@ METADATA = b"\x08\x01\x10\x02"
 
 
 def written(directory: Path, count: int = 12) -> tuple[Path, list[int]]:
-    """A log of `count` entries, each synced alone; answers the file and the offset after each."""
+    """A log of `count` entries, each synced alone; returns the file and the offset after each."""
     log = wal.Wal.create(directory, METADATA)
     offsets = []
     for index in range(1, count + 1):

@@ -47,7 +47,7 @@ class World:
             rs["status"] = {"replicas": size, "readyReplicas": ready, "availableReplicas": ready, "observedGeneration": 1}
 
     def step(self) -> bool:
-        """One plan carried out; answers whether it changed anything."""
+        """One plan carried out; returns whether it changed anything."""
         frozen = copy.deepcopy((self.deployment, self.sets))
         decided = plan.plan_deployment(self.deployment, self.sets, [], self.clock)
         assert (self.deployment, self.sets) == frozen, "a plan must not change cached objects"

@@ -9,7 +9,7 @@ from kubette.kubeadm import local_address
 
 
 @pytest.fixture(scope="module", autouse=True)
-def way_out() -> Iterator[None]:
+def default_route() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(local_address, "default", lambda: "192.0.2.10")
         yield

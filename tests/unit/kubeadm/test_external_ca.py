@@ -1,4 +1,4 @@
-"""An authority whose key is elsewhere: requests for it, judged by openssl, and a control plane that signs nothing."""
+"""A CA whose key is elsewhere: requests for it, judged by openssl, and a control plane that signs nothing."""
 
 import datetime
 import subprocess

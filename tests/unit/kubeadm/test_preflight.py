@@ -50,7 +50,7 @@ def test_a_further_control_plane_needs_the_shared_certificates(tmp_path: Path) -
     (tmp_path / "etcd").mkdir()
     for name in ("sa.key", "etcd/ca.crt"):
         (tmp_path / name).touch()
-    assert shared_certs.missing(cluster, tmp_path) == ""  # an authority's key may be elsewhere
+    assert shared_certs.missing(cluster, tmp_path) == ""  # a CA's key may be elsewhere
 
 
 @pytest.mark.parametrize("uploads", [True, False])

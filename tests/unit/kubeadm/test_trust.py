@@ -1,4 +1,4 @@
-"""A joining machine trusts only the cluster that knows its token and has the pinned authority, and tells nobody its secret before that."""
+"""A joining machine trusts only the cluster that knows its token and has the pinned CA, and tells nobody its secret before that."""
 
 import base64
 from pathlib import Path

@@ -22,7 +22,7 @@ GOOD = "apiVersion: v1\nkind: Pod\nmetadata: {name: %s}\nspec: {containers: [{na
 
 @pytest.fixture
 def outside(tmp_path: Path) -> Path:
-    """A folder of the node, with a file that is nobody's business."""
+    """A directory of the node, with a file that is nobody's business."""
     (tmp_path / "outside" / "b").mkdir(parents=True)
     (tmp_path / "outside" / "secret").write_text("2026-01-01T00:00:00Z stdout F secret\n")
     (tmp_path / "inside").mkdir()

@@ -1,4 +1,4 @@
-"""A package that only the user's own processes find is found by an environment that names its folder."""
+"""A package that only the user's own processes find is found by an environment that names its directory."""
 
 import os
 import subprocess

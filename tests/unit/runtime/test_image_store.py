@@ -14,7 +14,7 @@ def _store(path: Path, *programs: str) -> images.Images:
     return images.Images(
         path / "images.json",
         image_catalogue.entries(image_catalogue.Host(has=lambda name: name in programs)),
-        host_store.HostStore(SYSTEM_CLOCK, path, str(path / "no-door")),
+        host_store.HostStore(SYSTEM_CLOCK, path, str(path / "no-socket")),
     )
 
 

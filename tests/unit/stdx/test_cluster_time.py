@@ -29,11 +29,11 @@ PATIENCE_S = 60.0
 @pytest.fixture
 def dial(tmp_path: Path) -> Iterator[ClusterClock]:
     """The clock of a cluster that does not run; this process is on its node01."""
-    place = layout.Layout(tmp_path)
-    place.save(spec.plan("test", 1, 1, version.DEFAULT_VERSION))
-    SYSTEM_CLOCK.folder = str(clocks.prepare(place, "node01"))
+    cluster_dir = layout.Layout(tmp_path)
+    cluster_dir.save(spec.plan("test", 1, 1, version.DEFAULT_VERSION))
+    SYSTEM_CLOCK.folder = str(clocks.prepare(cluster_dir, "node01"))
     SYSTEM_CLOCK.forget_setting()
-    yield ClusterClock(place)
+    yield ClusterClock(cluster_dir)
     SYSTEM_CLOCK.folder = clock.FOLDER
     SYSTEM_CLOCK.forget_setting()
 

@@ -1,4 +1,4 @@
-"""Version 2 of control groups, on files as the kernel's documentation shows them. The host's own version is judged by tests/e2e/test_limits.py."""
+"""Version 2 of cgroups, on files as the kernel's documentation shows them. The host's own version is judged by tests/e2e/test_limits.py."""
 
 from pathlib import Path
 

@@ -28,8 +28,8 @@ from kubette.testing import clusters
 done = []
 
 class Order:
-    def __init__(self, place): self.place = place
-    def wait(self): return self.place
+    def __init__(self, place): self.cluster_dir = place
+    def wait(self): return self.cluster_dir
 
 class Orders:
     count = 0
@@ -43,8 +43,8 @@ class Orders:
     def close(self): pass
 
 class Cluster:
-    def __init__(self, place, *_): self.place = place
-    def kubectl(self): done.append(f"kubectl:{self.place}")
+    def __init__(self, place, *_): self.cluster_dir = place
+    def kubectl(self): done.append(f"kubectl:{self.cluster_dir}")
     def close(self): pass
 
 clusters.Orders, clusters.Cluster = Orders, Cluster

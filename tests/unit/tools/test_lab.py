@@ -112,10 +112,10 @@ def test_an_unknown_name_is_answered_with_near_ones() -> None:
 def test_only_the_exercise_that_is_under_way_can_be_worked_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Also reset: it puts back the files that the exercise under way has changed."""
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
-    place = layout.of("kubette")
-    place.root.mkdir(parents=True)
-    place.save(spec.plan("kubette", 1, 2, "v1.37.1"))
-    Session(place).save("taint")
+    cluster_dir = layout.of("kubette")
+    cluster_dir.root.mkdir(parents=True)
+    cluster_dir.save(spec.plan("kubette", 1, 2, "v1.37.1"))
+    Session(cluster_dir).save("taint")
     from kubette.cli.lab import flags
 
     for verb in ("hint", "check", "solve", "reset"):

@@ -144,7 +144,7 @@ def test_the_snapshot_is_taken_of_a_member_that_answers() -> None:
 
 
 def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Path) -> None:
-    """The script itself, on real folders: killed before, between and after its two moves."""
+    """The script itself, on real directories: killed before, between and after its two moves."""
     data = tmp_path / "etcd"
     one = Member("cp", "cp", True, str(data), "https://192.168.56.11:2380", "https://127.0.0.1:2379")
     ((switch,),) = plan.restore([one], [], True, "7", 30)[3].scripts.values()

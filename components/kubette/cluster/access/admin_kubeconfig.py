@@ -8,19 +8,21 @@ from kubette.machines import clocks, layout, spec
 from kubette.stdx.clock_setting import UNSET
 
 
-def of_cluster(place: layout.Layout, cluster: spec.Cluster) -> Path:
+def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
     """The file for use on the host; of a cluster made by hand, or when its certificate has ended, it is made anew. Raises CommandError when there is none yet."""
-    if (cluster.by_hand or _is_outdated(place)) and (place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig).exists():
-        kubeconfig_file.of_cluster(place, cluster)
-    if not place.kubeconfig.exists():
+    if (cluster.by_hand or _is_outdated(cluster_dir)) and (
+        cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
+    ).exists():
+        kubeconfig_file.of_cluster(cluster_dir, cluster)
+    if not cluster_dir.kubeconfig.exists():
         why = f"type kubeadm init on {cluster.control_planes[0].name}" if cluster.by_hand else "it was never up"
         raise CommandError(f'cluster "{cluster.name}" has no kubeconfig yet: {why}')
-    return place.kubeconfig
+    return cluster_dir.kubeconfig
 
 
-def _is_outdated(place: layout.Layout) -> bool:
-    if clocks.read(place) is UNSET or not place.kubeconfig.exists():
+def _is_outdated(cluster_dir: layout.Layout) -> bool:
+    if clocks.read(cluster_dir) is UNSET or not cluster_dir.kubeconfig.exists():
         return False
     from kubette.cluster.clock import certificates
 
-    return certificates.has_ended(place, place.kubeconfig)
+    return certificates.has_ended(cluster_dir, cluster_dir.kubeconfig)

@@ -38,17 +38,17 @@ def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Referen
     file.flush()
 
 
-def load(place: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> None:
+def load(cluster_dir: layout.Layout, packed: archive.Packed, names: list[reference.Reference]) -> None:
     """Raises ImageError."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         machines = [machine for machine in control.status()["machines"] if machine["role"] != "etcd"]
     for machine in machines:
         if machine["state"] != "running":
             raise errors.ImageError(f'machine "{machine["name"]}" is {machine["state"]}, and containerd takes images only while it runs')
-    with tempfile.NamedTemporaryFile(dir=place.image_store) as file:  # every machine sees this folder
+    with tempfile.NamedTemporaryFile(dir=cluster_dir.image_store) as file:  # every machine sees this directory
         _save(file, packed, names)
         seen = f"/{root_tree.IMAGE_STORE}/{Path(file.name).name}"
-        command = ["ctr", "--namespace=k8s.io", "images", "import", f"--snapshotter={real_node.snapshotter(place.root)}", seen]
+        command = ["ctr", "--namespace=k8s.io", "images", "import", f"--snapshotter={real_node.snapshotter(cluster_dir.root)}", seen]
         started = {machine["name"]: on_machines.start(machine["pid"], command) for machine in machines}
         ended = {name: on_machines.finish(one, IMPORT_TIMEOUT_S) for name, one in started.items()}
     for name, done in ended.items():

@@ -1,4 +1,4 @@
-"""Commands on machines whose output is wanted: several at once, each with a time limit, through the same door as `kubette ssh`."""
+"""Commands on machines whose output is wanted: several at once, each with a time limit, in the same way as `kubette ssh`."""
 
 import contextlib
 import os
@@ -42,7 +42,7 @@ def start(init_pid: int, command: enter.Command) -> Started:
 
 
 def finish(one: Started, timeout_s: float) -> Done:
-    """Wait for it; one that is late is ended and answers 124 with what it has printed so far."""
+    """Wait for it; one that is late is ended and returns 124 with what it has printed so far."""
     deadline = SYSTEM_CLOCK.monotonic() + timeout_s
     try:
         is_over = bool(select.select([one.pidfd], [], [], max(0.0, deadline - SYSTEM_CLOCK.monotonic()))[0])

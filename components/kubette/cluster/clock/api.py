@@ -23,12 +23,12 @@ class Clock:
     It works whether the cluster is running or not, and only moves forward. An invalid value raises `ClusterError`.
     """
 
-    def __init__(self, place: layout.Layout | str = DEFAULT_NAME) -> None:
-        if isinstance(place, str):
-            spec.check_name(place)
-            place = layout.of(place)
-        self._place = place
-        self.machines = [machine.name for machine in place.load().machines]
+    def __init__(self, cluster_dir: layout.Layout | str = DEFAULT_NAME) -> None:
+        if isinstance(cluster_dir, str):
+            spec.check_name(cluster_dir)
+            cluster_dir = layout.of(cluster_dir)
+        self._cluster_dir = cluster_dir
+        self.machines = [machine.name for machine in cluster_dir.load().machines]
 
     def now(self, machine: str = "") -> float:
         """Return the cluster's Unix time, or that of one machine."""
@@ -43,7 +43,7 @@ class Clock:
         """Return the current lead, speed, skew and drift of the cluster, or of one machine."""
         if machine:
             self._check(machine)
-        return clocks.read(self._place, machine).at(SYSTEM_CLOCK.host_wall())
+        return clocks.read(self._cluster_dir, machine).at(SYSTEM_CLOCK.host_wall())
 
     def check_step(self, seconds: float) -> None:
         """Raise `ClusterError` if `step` would refuse this many seconds."""
@@ -60,7 +60,7 @@ class Clock:
         """
         self.check_step(seconds)
         failed: list[str] = []
-        while due := rotations.next_due(self._place, self.now() + seconds, self.now(), but=failed):
+        while due := rotations.next_due(self._cluster_dir, self.now() + seconds, self.now(), but=failed):
             stride_s = min(max(0.0, max(each.at for each in due) - self.now()), seconds)
             self._advance(stride_s)
             seconds -= stride_s
@@ -73,7 +73,7 @@ class Clock:
         if not 1 <= speed <= SPEED_MAX:
             raise CommandError(f"cannot set the speed {speed:g}: it must be from 1 to {SPEED_MAX:.0f}")
         with self._changing():
-            clocks.set_speed(self._place, speed)
+            clocks.set_speed(self._cluster_dir, speed)
 
     def skew(self, machine: str, seconds: float = 0.0, drift: float = 0.0) -> None:
         """Make one machine's time of day wrong by `seconds`, and by `drift` more each second.
@@ -86,12 +86,12 @@ class Clock:
         if not (math.isfinite(drift) and -1 <= drift <= SPEED_MAX):
             raise CommandError(f"cannot skew the clock of {machine}: the drift must be from -1 to {SPEED_MAX:.0f} seconds a second")
         with self._changing():
-            clocks.set_skew(self._place, machine, seconds, drift)
+            clocks.set_skew(self._cluster_dir, machine, seconds, drift)
 
     def _advance(self, seconds: float) -> None:
         with self._changing():
             setting = self.setting()
-            clocks.set_cluster(self._place, setting._replace(lead_s=setting.lead_s + seconds))
+            clocks.set_cluster(self._cluster_dir, setting._replace(lead_s=setting.lead_s + seconds))
 
     def _check(self, machine: str) -> None:
         if machine not in self.machines:
@@ -100,7 +100,7 @@ class Clock:
     @contextlib.contextmanager
     def _changing(self) -> Iterator[None]:
         try:
-            with clocks.locked(self._place):
+            with clocks.locked(self._cluster_dir):
                 yield
         except OSError as error:
             raise CommandError(f"cannot set the clock: {error}") from error

@@ -33,20 +33,20 @@ _ENCODED = re.compile(rb"(?<=-data: )LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[\w+/=]
 Certificate = x509.Certificate
 
 
-def ended(place: layout.Layout) -> list[Certificate]:
-    now = _now(place)
-    return [each for each in _certificates(_files(place, place.load())) if each.not_valid_after_utc < now]
+def ended(cluster_dir: layout.Layout) -> list[Certificate]:
+    now = _now(cluster_dir)
+    return [each for each in _certificates(_files(cluster_dir, cluster_dir.load())) if each.not_valid_after_utc < now]
 
 
-def has_ended(place: layout.Layout, path: Path) -> bool:
+def has_ended(cluster_dir: layout.Layout, path: Path) -> bool:
     """Whether a certificate in this file has."""
-    return any(each.not_valid_after_utc < _now(place) for each in _certificates({path: path.read_bytes()}))
+    return any(each.not_valid_after_utc < _now(cluster_dir) for each in _certificates({path: path.read_bytes()}))
 
 
-def renew(place: layout.Layout, cluster: spec.Cluster) -> int:
-    """Of a cluster that is down; answers how many. Those of an authority whose key is elsewhere stay as they are. Raises CommandError."""
-    contents = _files(place, cluster)
-    now = _now(place)
+def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
+    """Of a cluster that is down; returns how many. Those of a CA whose key is elsewhere stay as they are. Raises CommandError."""
+    contents = _files(cluster_dir, cluster)
+    now = _now(cluster_dir)
     found = _certificates(contents)
     anew: dict[Certificate, Certificate] = {}
     for authority in (each for each in found if _is_issued_by(each, each)):
@@ -65,15 +65,15 @@ def renew(place: layout.Layout, cluster: spec.Cluster) -> int:
     return len(anew)
 
 
-def _now(place: layout.Layout) -> datetime.datetime:
-    return datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
+def _now(cluster_dir: layout.Layout) -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(clocks.now(cluster_dir), datetime.UTC)
 
 
-def _files(place: layout.Layout, cluster: spec.Cluster) -> dict[Path, bytes]:
+def _files(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[Path, bytes]:
     """No link is followed: it means a path of the machine."""
     contents = {}
     for machine in cluster.machines:
-        root = place.machine_root(machine.name).resolve()
+        root = cluster_dir.machine_root(machine.name).resolve()
         paths = [path for pattern in PLACES for path in root.glob(pattern)]
         with contextlib.suppress(OSError):
             paths.append((root / KUBELETS).with_name((root / KUBELETS).readlink().name))
@@ -121,7 +121,7 @@ def _key_of(authority: Certificate, contents: Mapping[Path, bytes]) -> pki.Key |
 
 
 def _signed(old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime) -> Certificate:
-    """It begins when the authority did, so that programs on the host, whose clock is behind, take it."""
+    """It begins when the CA did, so that programs on the host, whose clock is behind, take it."""
     end = now + (pki.CA_VALIDITY if old == authority else pki.LEAF_VALIDITY)
     builder = x509.CertificateBuilder(authority.subject, old.subject, public, x509.random_serial_number())
     builder = builder.not_valid_before(authority.not_valid_before_utc).not_valid_after(end)

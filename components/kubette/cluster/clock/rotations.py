@@ -25,17 +25,17 @@ class Rotation:
     end: float
 
 
-def next_due(place: layout.Layout, until: float, now: float, but: Collection[str]) -> list[Rotation]:
+def next_due(cluster_dir: layout.Layout, until: float, now: float, but: Collection[str]) -> list[Rotation]:
     """Of the certificates that would end by `until`, on machines that run: all that are to be renewed before the first of them ends."""
-    planned = (_planned(m.name, place.machine_root(m.name) / CERTIFICATES) for m in place.load().machines if m.name not in but)
+    planned = (_planned(m.name, cluster_dir.machine_root(m.name) / CERTIFICATES) for m in cluster_dir.load().machines if m.name not in but)
     ending = [each for each in planned if each is not None and now < each.end <= until]
-    running = _running(place) if ending else set()
+    running = _running(cluster_dir) if ending else set()
     ending = [each for each in ending if each.machine in running]
     return [each for each in ending if each.at < min(other.end for other in ending)]
 
 
 def wait_done(rotations: Sequence[Rotation]) -> list[str]:
-    """Answers the machines whose certificate does not last longer than before."""
+    """Returns the machines whose certificate does not last longer than before."""
     deadline = SYSTEM_CLOCK.monotonic() + PATIENCE_S
     while (waiting := [each.machine for each in rotations if not _is_done(each)]) and SYSTEM_CLOCK.monotonic() < deadline:
         time.sleep(LOOK_S)
@@ -47,10 +47,10 @@ def _is_done(rotation: Rotation) -> bool:
     return following is not None and following.end > rotation.end
 
 
-def _running(place: layout.Layout) -> set[str]:
-    if not place.is_running():
+def _running(cluster_dir: layout.Layout) -> set[str]:
+    if not cluster_dir.is_running():
         return set()
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         return {machine["name"] for machine in control.status()["machines"] if machine["state"] == "running"}
 
 

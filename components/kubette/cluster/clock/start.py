@@ -5,11 +5,11 @@ from kubette.machines import clocks, layout, spec
 from kubette.stdx.clock_setting import UNSET
 
 
-def renew_certificates(place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
+def renew_certificates(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
     """Before the machines boot. Raises CommandError, SpecError."""
-    if clocks.read(place) is UNSET:
+    if clocks.read(cluster_dir) is UNSET:
         return
     from kubette.cluster.clock import certificates
 
-    if count := certificates.renew(place, cluster):
+    if count := certificates.renew(cluster_dir, cluster):
         progress.say(f"Renewed {count} certificates that had ended by the cluster's clock.")

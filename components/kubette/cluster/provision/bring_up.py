@@ -1,4 +1,4 @@
-"""The phases of `kubette up`: machines, then `kubeadm init` and `kubeadm join` on them, through the same door as `kubette ssh`."""
+"""The phases of `kubette up`: machines, then `kubeadm init` and `kubeadm join` on them, in the same way as `kubette ssh`."""
 
 import dataclasses
 import datetime
@@ -58,8 +58,8 @@ def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: 
 class BringUp:
     """One run of `kubette up`. Each phase can be told to go on where an earlier run stopped."""
 
-    def __init__(self, place: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
-        self._place = place
+    def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
+        self._cluster_dir = cluster_dir
         self.cluster = cluster
         self._progress = progress
         self._token = new_token()
@@ -77,7 +77,7 @@ class BringUp:
             with self._progress.phase(f"Writing certificates and the unit of etcd for {self.cluster.external_etcd.name}"):
                 self._write_external_etcd(self.cluster.external_etcd)
         with self._progress.phase(f"Starting machines: {names}"):
-            launch.start(self._place, self.cluster, api_socket)
+            launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
             self._start_machines()
             self._wait_runtimes()
@@ -99,23 +99,23 @@ class BringUp:
             if machine == self.cluster.control_planes[0]:
                 documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
                 made.add(kubeadm_config.CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
-            tree_writer.write(self._place.machine_root(machine.name), made)
+            tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 
     def _write_join_configuration(self, machine: spec.Machine, pin: str) -> None:
         made = Tree()
         made.add_yaml(kubeadm_config.CONFIG, kubeadm_config.join_configuration(self.cluster, machine, self._token, pin, self._certificate_key), 0o600)
-        tree_writer.write(self._place.machine_root(machine.name), made)
+        tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 
     def _write_external_etcd(self, machine: spec.Machine) -> None:
         """Before they have power: then its first boot is a boot like any other, and kubeadm finds what it asks for."""
-        root = self._place.machine_root(machine.name)
+        root = self._cluster_dir.machine_root(machine.name)
         pairs = external_etcd.issue(machine, datetime.datetime.now(datetime.UTC))
         for each in self.cluster.control_planes:
-            tree_writer.write(self._place.machine_root(each.name), external_etcd.control_plane_tree(pairs))
+            tree_writer.write(self._cluster_dir.machine_root(each.name), external_etcd.control_plane_tree(pairs))
         tree_writer.write(root, external_etcd.etcd_tree(machine, pairs, external_etcd.unit_text()))
 
     def _start_machines(self) -> None:
-        with client.Control(self._place) as control:
+        with client.Control(self._cluster_dir) as control:
             for machine in self.cluster.machines:
                 control.send("StartMachine", name=machine.name)
             for _ in self.cluster.machines:
@@ -124,7 +124,7 @@ class BringUp:
                 except client.ControlError as error:
                     raise PhaseError("machine", str(error), []) from error
                 self._pids[status["name"]] = status["pid"]
-                self._started[status["name"]] = clocks.read(self._place, status["name"]).wall_at(status["startedAt"])  # as its leases tell it
+                self._started[status["name"]] = clocks.read(self._cluster_dir, status["name"]).wall_at(status["startedAt"])  # as its leases tell it
 
     def _processes(self) -> Iterator[int]:
         for init_pid in self._pids.values():
@@ -132,21 +132,21 @@ class BringUp:
 
     def _wait_api(self) -> None:
         with self._progress.phase("Starting the control plane"):
-            failure = readiness.wait_api(self._place.kubeconfig, API_TIMEOUT_S, self._processes)
+            failure = readiness.wait_api(self._cluster_dir.kubeconfig, API_TIMEOUT_S, self._processes)
             if failure:
                 raise PhaseError("kube-apiserver", f"the API server did not answer in time: {failure}", [])
-            leader_leases.release(self._place.kubeconfig, self._started)
+            leader_leases.release(self._cluster_dir.kubeconfig, self._started)
 
     def _wait_runtimes(self) -> None:
         """kubeadm's preflight asks the container runtime: the machines are up when theirs is."""
         with Batch() as batch:
             for machine in self.cluster.nodes:
                 command = ["systemctl", "start", "containerd.service"]
-                batch.start(machine.name, self._pids[machine.name], "containerd", command, self._place.root / "logs" / "up.log")
+                batch.start(machine.name, self._pids[machine.name], "containerd", command, self._cluster_dir.root / "logs" / "up.log")
             batch.wait_all()
 
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str]) -> None:
-        log = self._place.root / "logs" / f"kubeadm-{machine.name}.log"
+        log = self._cluster_dir.root / "logs" / f"kubeadm-{machine.name}.log"
         batch.start(machine.name, self._pids[machine.name], " ".join(command[:2]), command, log)
 
     def _initialize(self) -> None:
@@ -158,14 +158,14 @@ class BringUp:
             self._prepare_root(batch, first)
             batch.wait_all()
             self.cluster = dataclasses.replace(self.cluster, initialized=True, joined=(first.name,))
-            self._place.save(self.cluster)
+            self._cluster_dir.save(self.cluster)
             self._write_kubeconfig()
-            with client.Control(self._place) as control:
+            with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
 
     def _prepare_root(self, batch: Batch, machine: spec.Machine) -> None:
         """kubectl works for root on a control plane."""
-        batch.start(machine.name, self._pids[machine.name], ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT], self._place.root / "logs" / "up.log")
+        batch.start(machine.name, self._pids[machine.name], ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT], self._cluster_dir.root / "logs" / "up.log")
 
     def _join(self, meanwhile: Callable[[], None]) -> None:
         """All at once, and `meanwhile` here. The control planes agree among themselves on who joins etcd next: it takes one learner at a time.
@@ -177,7 +177,7 @@ class BringUp:
             meanwhile()
             return
         with self._progress.phase(f"Joining: {', '.join(m.name for m in missing)}"), Batch() as batch:
-            pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._place.kubeconfig.read_bytes())))
+            pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
             self._make_token_known(batch)
             for machine in missing:
                 if not self.cluster.workers:
@@ -195,14 +195,14 @@ class BringUp:
     def _offer_storage(self) -> None:
         """While the machines join: it needs no node."""
         if not self.cluster.has_storage:
-            default_storage.offer(self._place.kubeconfig)
+            default_storage.offer(self._cluster_dir.kubeconfig)
             self.cluster = dataclasses.replace(self.cluster, has_storage=True)
-            self._place.save(self.cluster)
+            self._cluster_dir.save(self.cluster)
 
     def _has_joined(self, machine: spec.Machine) -> None:
         joined = {*self.cluster.joined, machine.name}
         self.cluster = dataclasses.replace(self.cluster, joined=tuple(m.name for m in self.cluster.machines if m.name in joined))
-        self._place.save(self.cluster)
+        self._cluster_dir.save(self.cluster)
 
     def _make_token_known(self, batch: Batch) -> None:
         """An `up` that goes on where an interrupted one stopped has a token that the cluster does not know yet."""
@@ -210,19 +210,19 @@ class BringUp:
             return
         first = self.cluster.control_planes[0]
         command = ["kubeadm", "token", "create", self._token]
-        batch.start(first.name, self._pids[first.name], "kubeadm token create", command, self._place.root / "logs" / "up.log")
+        batch.start(first.name, self._pids[first.name], "kubeadm token create", command, self._cluster_dir.root / "logs" / "up.log")
         batch.wait_all()
 
     def _wait_ready(self) -> None:
         with self._progress.phase("Waiting for the nodes to be Ready"):
             started = {m.name: self._started[m.name] for m in self.cluster.nodes}
-            missing = readiness.wait_nodes(self._place.kubeconfig, started, READY_TIMEOUT_S, self._processes)
+            missing = readiness.wait_nodes(self._cluster_dir.kubeconfig, started, READY_TIMEOUT_S, self._processes)
             if missing:
                 raise PhaseError(
                     f"kubelet on {missing[0]}",
                     f"nodes not Ready in time: {', '.join(missing)}",
-                    journal.tail(self._place.machine_root(missing[0]), "kubelet"),
+                    journal.tail(self._cluster_dir.machine_root(missing[0]), "kubelet"),
                 )
 
     def _write_kubeconfig(self) -> None:
-        kubeconfig_file.of_cluster(self._place, self.cluster)
+        kubeconfig_file.of_cluster(self._cluster_dir, self.cluster)

@@ -1,7 +1,7 @@
 """`kubette up --etcd external`: etcd on a machine of its own, as a unit of the user `etcd`, and what kubeadm has to know of it.
 
-The certificates are where upstream's guide to an external etcd puts them: on the machine of etcd below /etc/kubernetes/pki/etcd, on control planes its authority and
-the API server's certificate for it. The authority's key stays with etcd.
+The certificates are where upstream's guide to an external etcd puts them: on the machine of etcd below /etc/kubernetes/pki/etcd, on control planes its CA and
+the API server's certificate for it. The CA's key stays with etcd.
 """
 
 import datetime
@@ -17,7 +17,7 @@ UNIT = "etcd.service"
 
 
 def leaves(machine: spec.Machine) -> list[pki.Leaf]:
-    """What is signed by etcd's authority, by the stem below PKI."""
+    """What is signed by etcd's CA, by the stem below PKI."""
     sans = (machine.name, "localhost", machine.address, "127.0.0.1", "::1")
     return [
         pki.Leaf("etcd/server", "etcd/ca", machine.name, client=True, server=True, sans=sans),
@@ -49,7 +49,7 @@ def etcd_tree(machine: spec.Machine, pairs: hard_way_files.Pairs, unit: str) -> 
 
 
 def control_plane_tree(pairs: hard_way_files.Pairs) -> hard_way_files.Tree:
-    """A control plane: etcd's authority without its key, the API server's certificate."""
+    """A control plane: etcd's CA without its key, the API server's certificate."""
     made = hard_way_files.Tree()
     made.add(f"{PKI}/etcd/ca.crt", pairs["etcd/ca"][0])
     made.add_pair(f"{PKI}/apiserver-etcd-client", pairs["apiserver-etcd-client"])

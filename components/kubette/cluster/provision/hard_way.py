@@ -47,12 +47,12 @@ class HardWay(BringUp):
                 self._write_machines()
         self._put_programs()
         with self._progress.phase(f"Starting machines: {', '.join(m.name for m in self.cluster.machines)}"):
-            launch.start(self._place, self.cluster, api_socket)
+            launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
             self._start_machines()
         self._write_kubeconfig()
         self._wait_api()
-        with client.Control(self._place) as control:
+        with client.Control(self._cluster_dir) as control:
             control.call("ReloadGateway")
         if len(self.cluster.joined) < len(self.cluster.machines):
             with self._progress.phase("Applying RBAC for the API server, CoreDNS, labels of the control plane"):
@@ -68,13 +68,13 @@ class HardWay(BringUp):
         encryption_key = secrets.token_bytes(32)
         for machine in self.cluster.machines:
             tree = hard_way_files.tree(self.cluster, machine, pairs, units, kubeadm_config.audit_policy(), encryption_key)
-            tree_writer.write(self._place.machine_root(machine.name), tree)
+            tree_writer.write(self._cluster_dir.machine_root(machine.name), tree)
         self._remember(initialized=True)
 
     def _put_programs(self) -> None:
         """The programs where the units look for them; anew at each start, since our own may have moved. What a user has put there stays."""
         for machine in self.cluster.machines:
-            root = self._place.machine_root(machine.name)
+            root = self._cluster_dir.machine_root(machine.name)
             made = hard_way_files.Tree()
             for name in hard_way_files.programs_of(machine):
                 path = root / "usr/local/bin" / name
@@ -95,7 +95,7 @@ class HardWay(BringUp):
         coredns = {"image": images.coredns(self.cluster.kubernetes_version), "dns_domain": spec.DNS_DOMAIN, "dns_ip": spec.DNS_ADDRESS}
         addons = [addon(name, {}) for name in ("kube-apiserver-to-kubelet", "network-policies", "storage-class")]
         objects = [*addon("coredns", coredns), *(each for found in addons for each in found)]
-        async with cluster_api.connect(self._place.kubeconfig) as api:
+        async with cluster_api.connect(self._cluster_dir.kubeconfig) as api:
             await cluster_api.retried(lambda: cluster_api.ensure_all(api, objects))
             # A kubelet may not give itself these labels (NodeRestriction).
             for machine in self.cluster.control_planes:
@@ -103,7 +103,7 @@ class HardWay(BringUp):
 
     def _remember(self, **changes: Any) -> None:
         self.cluster = dataclasses.replace(self.cluster, **changes)
-        self._place.save(self.cluster)
+        self._cluster_dir.save(self.cluster)
 
 
 async def _label(api: rest.Client, node: str) -> None:

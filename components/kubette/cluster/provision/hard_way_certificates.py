@@ -1,7 +1,7 @@
 """Certificates of a cluster set up "the hard way": which there are, and their making.
 
 Subjects and uses are those of "Kubernetes The Hard Way": one certificate for all API servers, which is also what they show to kubelets (as the
-user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has an authority of its own: with the cluster's, every kubelet's
+user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has a CA of its own: with the cluster's, every kubelet's
 certificate would open etcd. And there is a front proxy, for aggregated APIs.
 """
 
@@ -48,7 +48,7 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
 
 
 def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[bytes, bytes]]:
-    """Stem (of an authority or a leaf) to certificate and key, PEM."""
+    """Stem (of a CA or a leaf) to certificate and key, PEM."""
     wanted = leaves(cluster)
     keys = pki.new_keys(len(AUTHORITIES) + len(wanted))
     authorities = {stem: pki.new_authority(name, keys.pop(), now) for stem, name in AUTHORITIES.items()}

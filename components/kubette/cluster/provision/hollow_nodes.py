@@ -42,11 +42,11 @@ class Wanted:
     plan: hollow_nodes.Plan
 
 
-def read(place: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
+def read(cluster_dir: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
     """By the file that is named, else by the one that the cluster has. Raises CommandError."""
     if path and not cluster.hollow_nodes:
         raise CommandError("--hollow-config needs --hollow-nodes")
-    kept = place.machine_root(cluster.control_planes[0].name) / _FOLDER / "config.yaml"
+    kept = cluster_dir.machine_root(cluster.control_planes[0].name) / _FOLDER / "config.yaml"
     path = path or (str(kept) if cluster.hollow_nodes and kept.exists() else "")
     try:
         file = config_file.read_bytes(path) if path else b""
@@ -57,22 +57,22 @@ def read(place: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
         raise CommandError(f"{path}: {error}") from None
 
 
-def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:
+def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:
     """Afterwards these hollow nodes are there, and no others. Raises PhaseError."""
     machine = cluster.control_planes[0]
-    root = place.machine_root(machine.name)
+    root = cluster_dir.machine_root(machine.name)
     count = cluster.hollow_nodes
     if not count and not (root / _UNIT).exists():
         return
     with progress.phase(f"Starting {count} hollow nodes" if count else "Removing the hollow nodes"):
         try:
             if count:
-                tree_writer.write(root, _files(place, cluster, wanted.file))
-                asyncio.run(_prepare(place))
-                _systemctl(place, machine, ["daemon-reload"], ["enable", NAME], ["restart", NAME])
+                tree_writer.write(root, _files(cluster_dir, cluster, wanted.file))
+                asyncio.run(_prepare(cluster_dir))
+                _systemctl(cluster_dir, machine, ["daemon-reload"], ["enable", NAME], ["restart", NAME])
             else:
-                _systemctl(place, machine, ["disable", "--now", NAME])
-            missing = asyncio.run(settle(place.kubeconfig, wanted.plan))
+                _systemctl(cluster_dir, machine, ["disable", "--now", NAME])
+            missing = asyncio.run(settle(cluster_dir.kubeconfig, wanted.plan))
         except (*rest.FAILURES, ConfigError) as error:
             raise PhaseError(NAME, f"cannot set up hollow nodes: {error}", []) from error
         if missing:
@@ -85,16 +85,16 @@ def bring_up(place: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progre
             (root / _UNIT).unlink()
 
 
-def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_way_files.Tree:
+def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_way_files.Tree:
     machine = cluster.control_planes[0]
     made = hard_way_files.Tree()
     authority = pki.load_authority(
-        place.machine_root(machine.name) / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES), "ca"
+        cluster_dir.machine_root(machine.name) / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES), "ca"
     )
     # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
     (key,) = pki.new_keys(1, "ECDSA-P256")
-    now = datetime.datetime.fromtimestamp(clocks.now(place), datetime.UTC)
+    now = datetime.datetime.fromtimestamp(clocks.now(cluster_dir), datetime.UTC)
     ca = pki.pem(authority.certificate)
     pair = (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
     made.add(f"{_FOLDER}/config.yaml", config)
@@ -107,18 +107,18 @@ def _files(place: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_w
     return made
 
 
-def _systemctl(place: layout.Layout, machine: spec.Machine, *commands: list[str]) -> None:
-    with client.Control(place) as control:
+def _systemctl(cluster_dir: layout.Layout, machine: spec.Machine, *commands: list[str]) -> None:
+    with client.Control(cluster_dir) as control:
         pid = next(one["pid"] for one in control.status()["machines"] if one["name"] == machine.name)
     with Batch() as batch:
         for words in commands:
-            batch.start(machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], place.root / "logs" / "up.log")
+            batch.start(machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], cluster_dir.root / "logs" / "up.log")
             batch.wait_all()
 
 
-async def _prepare(place: layout.Layout) -> None:
+async def _prepare(cluster_dir: layout.Layout) -> None:
     patch = {"spec": {"template": {"spec": {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": _ON_MACHINES}}}}}}
-    async with cluster_api.connect(place.kubeconfig) as api:
+    async with cluster_api.connect(cluster_dir.kubeconfig) as api:
         for body in hard_way.addon(NAME, {"user": USER}):
             await cluster_api.ensure(api, body)
         for resource, name in _ADDONS:
@@ -130,7 +130,7 @@ async def _prepare(place: layout.Layout) -> None:
 
 
 async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
-    """Deletes the nodes of an earlier plan, and waits for those of this one; answers who did not come."""
+    """Deletes the nodes of an earlier plan, and waits for those of this one; returns who did not come."""
     names = {node.name for node in plan.nodes}
     missing = set(names)
     progressed = asyncio.Event()

@@ -66,7 +66,7 @@ async def _wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: floa
 
 
 def wait_nodes(kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes = tuple) -> list[str]:
-    """Wait until every node named in `since` is Ready and has been alive since then; answers those that are not in time."""
+    """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in time."""
     return asyncio.run(_wait_nodes(kubeconfig, since, timeout_s, processes))
 
 
@@ -86,5 +86,5 @@ async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Proc
 
 
 def wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes = tuple) -> str:
-    """Wait until the API answers its administrator; answers "" or the last failure."""
+    """Wait until the API answers its administrator; returns "" or the last failure."""
     return asyncio.run(_wait_api(kubeconfig, timeout_s, processes))

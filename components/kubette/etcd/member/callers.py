@@ -34,7 +34,7 @@ class Callers:
     def identify(self, credentials: Credentials) -> "asyncio.Future[None] | None":
         """What the task of this call, and the tasks it starts, come with; `Credentials()` is nobody's.
 
-        Answers what the call has to wait for where the token may be so new that this member has yet to apply, or to hear of, the entry which made it.
+        Returns what the call has to wait for where the token may be so new that this member has yet to apply, or to hear of, the entry which made it.
         """
         self._credentials.set(credentials)
         token = credentials.token.removeprefix("Bearer ")

@@ -16,7 +16,7 @@ _Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for 
 
 
 class LinearizableReads:
-    """Those of one member. `ask` takes a context to Raft, whose answer comes to `indexed`; `timeout_s` is what a read waits at most."""
+    """Those of one member. `ask` takes a context to Raft, whose response comes to `indexed`; `timeout_s` is what a read waits at most."""
 
     def __init__(
         self, state: State, clock: Clock, measures: Measures, timeout_s: float, new_id: Callable[[], int], ask: Callable[[bytes], None]
@@ -70,7 +70,7 @@ class LinearizableReads:
         if all(future.done() for _, future in reads):
             self._begin()
             return
-        # The same question again: where members are far apart, the answer to the first one is still on its way.
+        # The same question again: where members are far apart, the response to the first one is still on its way.
         self._flight = (context, now, reads)
         self._ask(context)
 

@@ -46,11 +46,11 @@ class Proposals:
 
     @property
     def pending(self) -> int:
-        """Requests that wait for their answer from the log."""
+        """Requests that wait for their response from the log."""
         return len(self._waiting)
 
     def propose(self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0) -> "asyncio.Future[bytes]":
-        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its answer, applied. Raises RpcError.
+        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its response, applied. Raises RpcError.
 
         With `as_leader_of` a term it is void once this member leads no more in that term.
         """
@@ -95,7 +95,7 @@ class Proposals:
         return future
 
     def answer(self, request_id: int, result: bytes | RpcError) -> bool:
-        """Answers whether anybody still waited for it."""
+        """Returns whether anybody still waited for it."""
         future = self._waiting.pop(request_id, None)
         if future is None or future.done():
             return False
@@ -148,6 +148,6 @@ class Proposals:
 
 
 def unawaited(future: "asyncio.Future[bytes]") -> None:
-    """The callback of a proposal whose answer nobody waits for."""
+    """The callback of a proposal whose response nobody waits for."""
     if not future.cancelled():
         future.exception()  # what is still to be done will be asked for again

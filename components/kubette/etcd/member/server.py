@@ -114,7 +114,7 @@ class Server:
         return self.state.downgrade if self.snapshots.is_downgraded else cluster_version(own)
 
     def header(self, revision: int) -> bytes:
-        """The bytes of an answer's ResponseHeader."""
+        """The bytes of a response's ResponseHeader."""
         return self._header_prefix + int_field(3, revision) + int_field(4, self.node.term)
 
     def header_now(self) -> bytes:

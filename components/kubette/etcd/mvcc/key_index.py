@@ -45,7 +45,7 @@ class KeyIndex:
         return 0 if generation.ended else generation.revisions[-1]
 
     def put(self, at: int) -> Generation:
-        """A put at revision `at`; answers the generation, with its version counted up."""
+        """A put at revision `at`; returns the generation, with its version counted up."""
         generation = self.generations[-1] if self.generations else None
         if generation is None or generation.ended:
             generation = Generation(at)
@@ -74,27 +74,27 @@ class KeyIndex:
             revisions = generation.revisions
             if revisions[0] >= before:
                 continue
-            place = bisect_right(revisions, before - 1)
-            if generation.ended and place == len(revisions):
+            position = bisect_right(revisions, before - 1)
+            if generation.ended and position == len(revisions):
                 return 0
-            return revisions[place - 1]
+            return revisions[position - 1]
         return 0
 
     def compact(self, main: int) -> list[int]:
-        """Drop what no read at revision `main` or later can see; answers the revisions dropped."""
+        """Drop what no read at revision `main` or later can see; returns the revisions dropped."""
         dropped: list[int] = []
         before = revision.end_of(main)
         kept: list[Generation] = []
         for generation in self.generations:
             revisions = generation.revisions
-            place = bisect_right(revisions, before - 1)
-            if place == 0:
+            position = bisect_right(revisions, before - 1)
+            if position == 0:
                 kept.append(generation)
-            elif generation.ended and place == len(revisions) and revision.main_of(revisions[-1]) < main:
+            elif generation.ended and position == len(revisions) and revision.main_of(revisions[-1]) < main:
                 dropped += revisions
             else:
-                dropped += revisions[: place - 1]
-                del revisions[: place - 1]
+                dropped += revisions[: position - 1]
+                del revisions[: position - 1]
                 kept.append(generation)
         self.generations = kept
         return dropped

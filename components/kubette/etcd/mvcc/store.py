@@ -1,6 +1,6 @@
 """Pure: the multi-version store: every change gets a revision, reads may look at any revision that is not compacted.
 
-Records are encoded `mvccpb.KeyValue`s, made once at the put and shared by every answer and event. A tombstone's record holds
+Records are encoded `mvccpb.KeyValue`s, made once at the put and shared by every response and event. A tombstone's record holds
 the key alone, as in etcd's files. The whole store is in memory; what makes it durable is elsewhere (log and snapshots).
 """
 
@@ -180,13 +180,13 @@ class Store:
         if main < self.compacted:
             raise CompactedError
         changes: list[Change] = []
-        place = bisect_left(self._order, revision.pack(main))
-        while place < len(self._order):
-            at = self._order[place]
+        position = bisect_left(self._order, revision.pack(main))
+        while position < len(self._order):
+            at = self._order[position]
             if len(changes) >= limit and revision.main_of(at) != revision.main_of(changes[-1].revision):
                 return changes, revision.main_of(at)
             changes.append(self._change(at))
-            place += 1
+            position += 1
         return changes, self.current + 1
 
     def _change(self, at: int) -> Change:
@@ -205,7 +205,7 @@ class Store:
             raise FutureRevisionError
 
     def compact(self, main: int) -> int:
-        """Forget what no read at `main` or later can see; answers how many records went."""
+        """Forget what no read at `main` or later can see; returns how many records went."""
         self.check_compaction(main)
         self.compacted = main
         keys: dict[bytes, None] = {}
@@ -273,7 +273,7 @@ class Store:
         return list(self._order), dict(self._records), set(self._tombstones)
 
     def restore(self, items: Iterable[tuple[bytes, bytes]], compacted: int) -> list[tuple[bytes, int]]:
-        """Fill an empty store from a `key` bucket; answers (key, lease) of every live key that hangs on a lease."""
+        """Fill an empty store from a `key` bucket; returns (key, lease) of every live key that hangs on a lease."""
         leases: dict[bytes, int] = {}
         self.compacted = compacted
         current = max(1, compacted)
@@ -333,7 +333,7 @@ class Transaction:
 
     @property
     def revision(self) -> int:
-        """What an answer's header says: the revision of this transaction if it changed something."""
+        """What a response's header says: the revision of this transaction if it changed something."""
         return self._store.current + 1 if self.changes else self._store.current
 
     def range(self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False) -> RangeResult:
@@ -357,7 +357,7 @@ class Transaction:
         return deleted
 
     def end(self) -> list[Change]:
-        """Take the revision; answers the changes, which watchers must hear of."""
+        """Take the revision; returns the changes, which watchers must hear of."""
         if self.changes:
             self._store.current += 1
         return self.changes

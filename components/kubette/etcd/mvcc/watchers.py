@@ -133,7 +133,7 @@ class WatcherHub:
         return sum(max(0, self.store.current + 1 - watcher.next_revision) for watcher in self._unsynced)
 
     def sync(self) -> bool:
-        """Feed the unsynced watchers from history, in turns and one batch or so in all; answers whether any of them made progress."""
+        """Feed the unsynced watchers from history, in turns and one batch or so in all; returns whether any of them made progress."""
         progressed = False
         fed = 0
         for watcher in list(self._unsynced):

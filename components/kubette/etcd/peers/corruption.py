@@ -34,7 +34,7 @@ class KeysHash:
 
 
 def suspects(own: KeysHash, current: int, compacted: int, others: Sequence[KeysHash]) -> list[int]:
-    """Pure: the followers whose answers cannot be, seen by a leader that is at revision `current`, compacted at `compacted`, after having asked."""
+    """Pure: the followers whose responses cannot be, seen by a leader that is at revision `current`, compacted at `compacted`, after having asked."""
     found = []
     for other in others:
         is_ahead = other.current > current or other.compacted > compacted

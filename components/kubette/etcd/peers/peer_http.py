@@ -74,7 +74,7 @@ def _is_chunked(headers: Mapping[str, str]) -> bool:
 
 
 async def read_answer(reader: asyncio.StreamReader) -> Answer:
-    """A whole answer. Raises ValueError, IncompleteReadError."""
+    """A whole response. Raises ValueError, IncompleteReadError."""
     status, headers = await read_head(reader)
     if _is_chunked(headers):
         try:

@@ -88,7 +88,7 @@ class Arrivals:
         return newest.size
 
     async def receive(self, reader: Body, length: int | None, identity: Identity, index: int, offset: int, timeout_s: float) -> Path:
-        """Read the rest of the file, `length` bytes or all there are; answers where it is, whole, not yet durable.
+        """Read the rest of the file, `length` bytes or all there are; returns where it is, whole, not yet durable.
 
         Raises OffsetError, ConnectionError, TimeoutError, OSError.
         """

@@ -1,6 +1,6 @@
 """The other members: endless streams of messages, and the paths of Raft on the peer port, over HTTP/1.1 as in upstream's rafthttp, whose members they join.
 
-The *receiver* of messages opens the streams: `GET /raft/stream/<kind>/<own id>`, and the other side writes messages (see `peer_streams`) into the answer for
+The *receiver* of messages opens the streams: `GET /raft/stream/<kind>/<own id>`, and the other side writes messages (see `peer_streams`) into the response for
 as long as the connection lives. Raft repeats what gets lost, so nothing is kept for a member that is away. Who asks with another cluster's id, for another
 member, or after having been removed is refused with upstream's status. A member may be asked by one that it does not know yet, because the entry that adds
 it has not arrived (and it may be the leader that has this entry): it calls back at the URLs that the other one names, and believes what it

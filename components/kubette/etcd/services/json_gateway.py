@@ -162,7 +162,7 @@ def _dump(document: Any) -> bytes:
 
 
 class _Codec:
-    """JSON to a method's request and its answer to JSON."""
+    """JSON to a method's request and its response to JSON."""
 
     def __init__(self, route: str) -> None:
         # Only clients of the gateway pay for these imports.
@@ -255,7 +255,7 @@ class _HttpStream:
             return
         status = _STATUS.get(error.code, 500)
         if not self._queued:
-            self._status = status  # of the answer, if nothing was sent yet
+            self._status = status  # of the response, if nothing was sent yet
         text = {"grpc_code": int(error.code), "http_code": status, "message": error.message, "http_status": HTTPStatus(status).phrase}
         self._put(_dump({"error": text}))
         self.finish()

@@ -151,7 +151,7 @@ def _check_txn(request: pb.TxnRequest, max_ops: int, level: int) -> None:
 
 
 def _check_overlaps(operations: Sequence[pb.RequestOp]) -> tuple[set[bytes], list[tuple[bytes, bytes]]]:
-    """No key may be put twice, or put and deleted, on one way through a transaction. Answers the keys put and ranges deleted.
+    """No key may be put twice, or put and deleted, on one way through a transaction. Returns the keys put and ranges deleted.
 
     Upstream lets a nested transaction delete what one before it has put.
     """

@@ -126,7 +126,7 @@ class Lease:
         return bytes_field(1, self._server.header_now()) + (self.time_to_live_as_leader(request) or _gone(request.ID))
 
     def time_to_live_as_leader(self, request: pb.LeaseTimeToLiveRequest) -> bytes:
-        """The fields of the answer after its header; empty when there is no such lease."""
+        """The fields of the response after its header; empty when there is no such lease."""
         lease = self._server.state.lessor.leases.get(request.ID)
         if lease is None:
             return b""

@@ -51,7 +51,7 @@ class Sessions:
             return pb.DeleteRangeResponse.FromString(await self._kv.delete_range(request))
 
     async def claim(self, prefix: bytes, key: bytes, value: bytes, lease: int) -> pb.TxnResponse:
-        """Put a key under a prefix unless it is there; the answer holds it if it was, and the oldest one behind that."""
+        """Put a key under a prefix unless it is there; the response holds it if it was, and the oldest one behind that."""
         first = pb.RequestOp(request_range=oldest(prefix, pb.RangeRequest.ASCEND))
         with _as_a_client():
             claiming = self._kv.txn(_if_created(key, 0, [put(key, value, lease), first], [get(key), first]))

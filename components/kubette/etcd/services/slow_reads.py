@@ -11,7 +11,7 @@ MESSAGE = "apply request took too long"
 
 
 def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, Any]:
-    """Of the line; without an answer the read has failed."""
+    """Of the line; without a response the read has failed."""
     told = "" if answer is None else f"range_response_count:{len(pb.RangeResponse.FromString(answer).kvs)} size:{len(answer)}"
     times = {"took": format_duration(took_s), "expected_duration": format_duration(expected_s)}
     return {**times, "prefix": "read-only range ", "request": _in_gos_words(request), "response": told}

@@ -18,7 +18,7 @@ Named = TypeVar("Named", User, Role)
 
 
 class _BadRequest(Exception):
-    """The body of a request cannot be meant; the text is the answer."""
+    """The body of a request cannot be meant; the text is the response."""
 
 
 class V2Auth:

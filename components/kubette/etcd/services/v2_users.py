@@ -209,7 +209,7 @@ class V2Users:
             raise _missing(error, missing) from None
 
     async def _prepare(self) -> None:
-        """The folders, before anything is first written."""
+        """The directories, before anything is first written."""
         if self._is_prepared:
             return
         for path, value in (("", None), ("users", None), ("roles", None), (_ENABLED, False)):

@@ -170,7 +170,7 @@ class Call:
             self.observe(self, code, asyncio.get_running_loop().time() - self.began)
 
     def answer(self, message: bytes) -> None:
-        """The answer of a unary method."""
+        """The response of a unary method."""
         if self.over:
             return
         self._end(0)

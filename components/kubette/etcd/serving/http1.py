@@ -182,7 +182,7 @@ async def _read_head(reader: ClientReader) -> Request | None:
         value = value.strip()
         headers[name] = f"{headers[name]}, {value}" if name in headers else value  # two lengths are none
     if words[2] == "HTTP/1.0":
-        headers["connection"] = "close"  # such a client may take the end of the connection for the end of the answer
+        headers["connection"] = "close"  # such a client may take the end of the connection for the end of the response
     if headers.get("transfer-encoding", "chunked").lower() != "chunked":
         raise BadRequest(501, "Unsupported transfer encoding")  # its body would be taken for the next request
     path, _, query = words[1].partition("?")

@@ -1,7 +1,7 @@
 """HTTP/2 (RFC 9113), the server's side, as an asyncio protocol; as much of it as gRPC clients use, strictly checked.
 
 A `Connection` reads frames and hands streams to a `Handler`; streams write headers, data and trailers under the peer's flow
-control, and as fast as the network takes it. Output of one turn of the event loop leaves in one write, unless an answer is large.
+control, and as fast as the network takes it. Output of one turn of the event loop leaves in one write, unless a response is large.
 Limits: frame and header sizes, streams, receive windows, and resets without work (rapid reset) are bounded; a peer that breaks a
 rule loses the connection with GOAWAY.
 """
@@ -172,7 +172,7 @@ class Stream:
             pass
 
     def send_frame(self) -> bool:
-        """Send one frame of what waits, if the windows allow; answers whether there is more to send."""
+        """Send one frame of what waits, if the windows allow; returns whether there is more to send."""
         connection = self._connection
         connection.flush()  # only then is it known whether the client reads as fast as its windows allow
         pending = self._pending
@@ -493,7 +493,7 @@ class Connection(asyncio.Protocol):
                 self._block_complete(stream_id, first_flags, b"".join(fragments))
         elif kind == PUSH_PROMISE:
             raise ConnectionFault(PROTOCOL_ERROR, "push from a client")
-        # PRIORITY, GOAWAY and unknown frames need no answer.
+        # PRIORITY, GOAWAY and unknown frames need no response.
 
     def _judge_ping(self) -> None:
         """A client that pings all the time for nothing is sent away, as grpc-go does it."""
@@ -508,7 +508,7 @@ class Connection(asyncio.Protocol):
                 raise ConnectionFault(CALM, "too_many_pings")
 
     def _watch_silence(self) -> None:
-        """Ping a client that has been silent for long; without any answer it is gone, and its calls with it."""
+        """Ping a client that has been silent for long; without any response it is gone, and its calls with it."""
         interval = self._settings.ping_interval_s
         if not interval or self.closed:
             return

@@ -90,7 +90,7 @@ _UNKNOWN = ("v3", "unknown")
 
 
 class Applier:
-    """Applies requests to the state. `header` gives the bytes of an answer's header at a revision, `wall` the time (for answers only)."""
+    """Applies requests to the state. `header` gives the bytes of a response's header at a revision, `wall` the time (for answers only)."""
 
     def __init__(self, state: State, header: Callable[[int], bytes], wall: Callable[[], float] = lambda: 0.0) -> None:
         self._state = state
@@ -114,7 +114,7 @@ class Applier:
         }
 
     def apply(self, request: InternalRaftRequest, now: float) -> bytes | RpcError:
-        """The answer's bytes, or the error that is the answer. `now` is monotonic seconds, for leases."""
+        """The response's bytes, or the error that is the response. `now` is monotonic seconds, for leases."""
         for descriptor, value in request.ListFields():
             name = descriptor.name
             handler = self._handlers.get(name)
@@ -255,7 +255,7 @@ class Applier:
         plan: list[bool] = []
         self._plan(request, plan)
         operations = list(self._flatten(request, iter(plan)))
-        # Of several mistakes the answer tells a put's first, and of these another one than for a put alone, as upstream's does.
+        # Of several mistakes the response tells a put's first, and of these another one than for a put alone, as upstream's does.
         for operation in operations:
             if operation.WhichOneof("request") == "request_put":
                 self._check_existence(operation.request_put)

@@ -67,10 +67,10 @@ def merged(intervals: Iterable[Interval]) -> list[Interval]:
 
 def covers(granted: list[Interval], wanted: Interval) -> bool:
     """Whether `granted` (merged) holds every key of `wanted`."""
-    place = bisect_left(granted, wanted[0] + b"\0", key=lambda each: each[0]) - 1
-    if place < 0:
+    position = bisect_left(granted, wanted[0] + b"\0", key=lambda each: each[0]) - 1
+    if position < 0:
         return False
-    end = granted[place][1]
+    end = granted[position][1]
     return end is None or (wanted[1] is not None and wanted[1] <= end and wanted[0] < end)
 
 

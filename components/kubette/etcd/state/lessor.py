@@ -60,7 +60,7 @@ class Lessor:
         return lease
 
     def revoke(self, lease_id: int) -> list[bytes]:
-        """Forget a lease; answers its keys, sorted, which the caller deletes in one revision."""
+        """Forget a lease; returns its keys, sorted, which the caller deletes in one revision."""
         lease = self.leases.pop(lease_id, None)
         if lease is None:
             raise LeaseNotFoundError
@@ -69,7 +69,7 @@ class Lessor:
         return sorted(lease.keys)
 
     def renew(self, lease_id: int, now: float) -> int:
-        """Start the time of a lease anew (primary only); answers its TTL. An expired one is gone, even if not yet revoked."""
+        """Start the time of a lease anew (primary only); returns its TTL. An expired one is gone, even if not yet revoked."""
         assert self.primary, "only the primary lessor renews"
         lease = self.leases.get(lease_id)
         if lease is None or lease.expiry <= now:

@@ -99,7 +99,7 @@ def replay(store: V2Store, request: InternalRaftRequest) -> None:
     elif said := attributes_said(request):
         record_attributes(store, *said)
     elif request.HasField("v2"):
-        with contextlib.suppress(V2Error):  # an answer, of which nobody waits for any more
+        with contextlib.suppress(V2Error):  # a response, of which nobody waits for any more
             apply(store, request.v2)
 
 

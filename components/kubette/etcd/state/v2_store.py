@@ -60,7 +60,7 @@ _MESSAGES = {
 
 
 class V2Error(RpcError):
-    """An answer of the v2 API. An RpcError, so that it travels like the v3 API's from the log to whoever waits."""
+    """A response of the v2 API. An RpcError, so that it travels like the v3 API's from the log to whoever waits."""
 
     def __init__(self, v2_code: int, cause: str, index: int = 0) -> None:
         super().__init__(Code.UNKNOWN, f"{_MESSAGES[v2_code]} ({cause})")
@@ -368,7 +368,7 @@ class V2Store:
         return event
 
     def _detach(self, node: Node) -> list[str]:
-        """Take a node out; answers the paths that are gone, the deepest first."""
+        """Take a node out; returns the paths that are gone, the deepest first."""
         parent = self._find(node.path.rsplit("/", 1)[0] or "/")
         parent.children.pop(node.path.rsplit("/", 1)[1], None)
         gone = list(_below(node))

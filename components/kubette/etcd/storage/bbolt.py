@@ -61,7 +61,7 @@ class _Writer:
         self._run_left = _RUN_PAGES * PAGE_BYTES
 
     def page(self, flags: int, count: int, body: bytes) -> int:
-        """Write one page (with overflow pages if need be); answers its id."""
+        """Write one page (with overflow pages if need be); returns its id."""
         page_id = self.next_page
         pages = -(-(_PAGE.size + len(body)) // PAGE_BYTES)
         data = _PAGE.pack(page_id, flags, count, pages - 1) + body + bytes(pages * PAGE_BYTES - _PAGE.size - len(body))
@@ -83,7 +83,7 @@ class _Writer:
                 self._crc, self._run_left = 0, _RUN_PAGES * PAGE_BYTES
 
     def freelist(self) -> int:
-        """The empty free list, with the CRCs of all that was written; answers its page."""
+        """The empty free list, with the CRCs of all that was written; returns its page."""
         if self._run_left != _RUN_PAGES * PAGE_BYTES:
             self._crcs.append(self._crc)
         crcs = struct.pack(f"<{len(self._crcs)}I", *self._crcs)
@@ -110,7 +110,7 @@ class _Writer:
         return self.page(BRANCH, len(children), b"".join(heads + data))
 
     def tree(self, items: Iterable[tuple[int, bytes, bytes]]) -> int:
-        """A B+ tree of ascending items; answers its root page."""
+        """A B+ tree of ascending items; returns its root page."""
         level: list[tuple[bytes, int]] = []
         pending: list[tuple[int, bytes, bytes]] = []
         size = _PAGE.size
@@ -146,7 +146,7 @@ class _Writer:
 
 
 def write(file: BinaryIO, buckets: Buckets) -> int:
-    """Write a database at the start of an empty seekable file; the items of each bucket must ascend. Answers its size."""
+    """Write a database at the start of an empty seekable file; the items of each bucket must ascend. Returns its size."""
     writer = _Writer(file)
     for _ in range(2):
         writer.page(META, 0, bytes(_META.size + _U64.size))

@@ -125,7 +125,7 @@ class SystemDisk:
         return os.fstat(fd).st_size
 
     def write_at(self, fd: int, data: Buffer, offset: int) -> int:
-        """Answers how much of it was written."""
+        """Returns how much of it was written."""
         return os.pwrite(fd, data, offset)
 
     def sync_data(self, fd: int) -> None:

@@ -107,7 +107,7 @@ def _conf_state_json(state: ConfState) -> dict[str, object]:
 
 
 def write_database(path: Path, image: Image, disk: Disk = SYSTEM_DISK) -> int:
-    """Write the image as a bbolt file, durable when this returns; answers its size."""
+    """Write the image as a bbolt file, durable when this returns; returns its size."""
     temporary = path.with_name(path.name + ".tmp")
     try:
         with disk.create(temporary) as file:
@@ -180,7 +180,7 @@ def purge(directory: Path, keep: int, disk: Disk = SYSTEM_DISK) -> None:
 
 
 def load_database(path: Path, state: State, disk: Disk = SYSTEM_DISK) -> ConfState | None:
-    """Fill an empty state from a database; answers the configuration it holds (None in files of etcd before 3.5). Raises SnapshotError."""
+    """Fill an empty state from a database; returns the configuration it holds (None in files of etcd before 3.5). Raises SnapshotError."""
     try:
         return _fill(bbolt.Database(disk.read(path)), state)
     except (bbolt.BboltError, ValueError, struct.error, DecodeError) as error:

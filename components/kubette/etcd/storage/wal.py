@@ -203,17 +203,17 @@ def read(directory: Path, after_index: int, position: _Position | None = None, d
     contents = Contents()
     paths = segments(directory, disk)
     # Start with the last segment that begins at or before the snapshot.
-    start = max((place for place, path in enumerate(paths) if _parse_name(path)[1] <= after_index), default=None)
+    start = max((slot for slot, path in enumerate(paths) if _parse_name(path)[1] <= after_index), default=None)
     if start is None:
         raise WalError(f"wal: no segment in {directory} holds index {after_index}")
     try:
-        for place in range(start, len(paths)):
-            for record in _records(disk, paths[place], position, last=place == len(paths) - 1):
-                _take(contents, record, after_index, paths[place], position.start)
+        for slot in range(start, len(paths)):
+            for record in _records(disk, paths[slot], position, last=slot == len(paths) - 1):
+                _take(contents, record, after_index, paths[slot], position.start)
     except TornTailError:
         contents.is_torn = True
     except DecodeError as error:
-        raise WalError(f"wal: record of type {record.type} cannot be decoded ({error}) in {paths[place]}, offset {position.start}") from error
+        raise WalError(f"wal: record of type {record.type} cannot be decoded ({error}) in {paths[slot]}, offset {position.start}") from error
     if not contents.metadata:
         raise WalError(f"wal: no metadata in {paths[start]}, offset 0")
     return contents
@@ -226,16 +226,16 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
             raise WalError(f"wal: record that is no entry in {path}, offset {offset}")
         entry = raft_codec.entry_from(message)
         # An entry at an index seen before replaces it and all that followed (Raft §5.3), also where the snapshot covers it.
-        place = entry.index - after_index - 1
-        if place < 0:
+        slot = entry.index - after_index - 1
+        if slot < 0:
             contents.entries.clear()
             contents.last_covered = entry
         else:
-            if place > len(contents.entries):
+            if slot > len(contents.entries):
                 raise WalError(f"wal: gap before entry {entry.index} in {path}, offset {offset}")
-            if place and entry.term < contents.entries[place - 1].term:
-                raise WalError(f"wal: term goes back from {contents.entries[place - 1].term} to {entry.term} in {path}, offset {offset}")
-            del contents.entries[place:]
+            if slot and entry.term < contents.entries[slot - 1].term:
+                raise WalError(f"wal: term goes back from {contents.entries[slot - 1].term} to {entry.term} in {path}, offset {offset}")
+            del contents.entries[slot:]
             contents.entries.append(entry)
     elif record.type == STATE:
         state = HardStateMessage.FromString(record.data)
@@ -251,10 +251,10 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
         snapshot = Snapshot.FromString(record.data)
         contents.snapshots.append((snapshot.index, snapshot.term))
         # One that came from the leader ends a log that had another entry there (Raft figure 13, step 7).
-        place = snapshot.index - after_index - 1
-        held = contents.last_covered if place < 0 else contents.entries[place] if place < len(contents.entries) else None
+        slot = snapshot.index - after_index - 1
+        held = contents.last_covered if slot < 0 else contents.entries[slot] if slot < len(contents.entries) else None
         if held is not None and held.index == snapshot.index and held.term != snapshot.term:
-            del contents.entries[max(place, 0) :]
+            del contents.entries[max(slot, 0) :]
     elif record.type != CRC:
         raise WalError(f"wal: unexpected record type {record.type} in {path}, offset {offset}")
 
@@ -271,9 +271,9 @@ def snapshot_positions(directory: Path, disk: Disk = SYSTEM_DISK) -> list[tuple[
     found: list[tuple[int, int]] = []
     state = HardState()
     paths = segments(directory, disk)
-    for place, path in enumerate(paths):
+    for slot, path in enumerate(paths):
         try:
-            for record in _records(disk, path, position, last=place == len(paths) - 1):
+            for record in _records(disk, path, position, last=slot == len(paths) - 1):
                 if record.type == SNAPSHOT:
                     snapshot = Snapshot.FromString(record.data)
                     found.append((snapshot.index, snapshot.term))

@@ -182,7 +182,7 @@ class Client:
         forever: bool = False,
         once: bool = False,
     ) -> dict[str, Any]:
-        """One request of the keys API; the answer's `index` is the store's. Raises ApiError."""
+        """One request of the keys API; the response's `index` is the store's. Raises ApiError."""
         path = urllib.parse.quote(canonical(f"/v2/keys/{key}" if key else "/v2/keys"), safe="/$&+,:;=@")
         if query:
             path += "?" + urllib.parse.urlencode(sorted(query.items()))

@@ -71,7 +71,7 @@ class AdmissionAttributes:
     old_object: dict[str, Any] | None = None
     dry_run: bool = False
     options: dict[str, Any] = field(default_factory=dict)
-    warnings: list[str] = field(default_factory=list)  # become Warning headers of the answer
+    warnings: list[str] = field(default_factory=list)  # become Warning headers of the response
     record: Callable[[str, str], None] | None = None  # into the audit's annotations; None where the request is not recorded
     records_bodies: bool = False  # the audit's level is Request or more
     request: Request = field(init=False, repr=False, compare=False)

@@ -44,7 +44,7 @@ class NodePorts:
         return bool((await self._etcd.put_if(self._key, orjson.dumps(_encoded(used, self.range)), revision)).succeeded)
 
     async def take(self, service: Object, asked: Sequence[int], more: int) -> list[int]:
-        """Answers the `more` that it has chosen. Raises Invalid for a port that cannot be had."""
+        """Returns the `more` that it has chosen. Raises Invalid for a port that cannot be had."""
         for _ in range(_SWAP_ATTEMPTS):
             used, revision = await self.stored()
             for port in asked:

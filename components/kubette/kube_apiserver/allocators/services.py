@@ -76,7 +76,7 @@ class Reservation:
         await self._release(self._given_up)
 
     async def _release(self, holdings: Holdings) -> None:
-        """The answer to the client is that of the write, however this goes."""
+        """The response to the client is that of the write, however this goes."""
         try:
             for address in holdings.addresses:
                 await self._addresses.release(address)

@@ -179,7 +179,7 @@ class RecordedTrail(Trail):
                 return  # the verb refuses it in a moment
 
     def started(self, code: int) -> None:
-        """The head of an answer is out; of one that goes on, that is a stage."""
+        """The head of a response is out; of one that goes on, that is a stage."""
         if self._is_started:
             return
         self._is_started = True
@@ -188,7 +188,7 @@ class RecordedTrail(Trail):
             self._auditor.emit(self._record, audit_policy.RESPONSE_STARTED, self._outcome)
 
     def answered(self, answer: Answer) -> None:
-        """A whole answer."""
+        """A whole response."""
         if self._is_over:
             return
         record = self._record
@@ -204,7 +204,7 @@ class RecordedTrail(Trail):
             self.started(answer.status)
 
     def completed(self) -> None:
-        """The last stage, unless there was another; of an answer that nobody waited for too."""
+        """The last stage, unless there was another; of a response that nobody waited for too."""
         if self._is_over:
             return
         self._is_over = True
@@ -229,7 +229,7 @@ class RecordedTrail(Trail):
         self._auditor.emit(self._record, audit_policy.RESPONSE_STARTED, self._outcome)
 
 
-_KEY = web.RequestKey("trail", Trail)  # what streams an answer has the request, not the call
+_KEY = web.RequestKey("trail", Trail)  # what streams a response has the request, not the call
 
 
 def of(request: web.BaseRequest) -> Trail:
@@ -237,7 +237,7 @@ def of(request: web.BaseRequest) -> Trail:
 
 
 def started(request: web.BaseRequest, code: int) -> None:
-    """For what streams its answer."""
+    """For what streams its response."""
     of(request).started(code)
 
 

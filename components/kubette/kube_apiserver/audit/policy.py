@@ -161,7 +161,7 @@ def _rule(rule: dict[str, Any], omitted: frozenset[str], no_managed: bool) -> Ru
 
 
 def _check_types(document: dict[str, Any]) -> list[str]:
-    """Go's decoder would refuse another type; a field it does not know it only complains about. Answers the latter."""
+    """Go's decoder would refuse another type; a field it does not know it only complains about. Returns the latter."""
     unknown = [name for name in document if name not in _POLICY_FIELDS]
     _expect(document, "Policy", ("omitManagedFields",), bool)
     _expect_strings(document, "Policy", ("omitStages",))

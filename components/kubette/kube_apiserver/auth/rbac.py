@@ -1,4 +1,4 @@
-"""The RBAC authorizer: roles and bindings from the watch cache, an answer per request (upstream: plugin/pkg/auth/authorizer/rbac)."""
+"""The RBAC authorizer: roles and bindings from the watch cache, a response per request (upstream: plugin/pkg/auth/authorizer/rbac)."""
 
 from typing import Any
 

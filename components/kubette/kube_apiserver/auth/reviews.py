@@ -1,4 +1,4 @@
-"""The answers to "who is this" and "may he": TokenReview, the access reviews, SelfSubjectReview (groups authentication and authorization).
+"""The responses to "who is this" and "may he": TokenReview, the access reviews, SelfSubjectReview (groups authentication and authorization).
 
 Each takes the posted object and answers it with its status filled in.
 """

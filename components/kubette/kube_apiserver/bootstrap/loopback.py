@@ -45,7 +45,7 @@ class Loopback:
         return (await create.create(call, copy(obj), OPTIONS)).object()
 
     async def ensure(self, group: str, resource: str, obj: Object) -> Object | None:
-        """Create it if it is not there; answers what was made."""
+        """Create it if it is not there; returns what was made."""
         if await self.get(group, resource, meta.namespace(obj), meta.name(obj)) is not None:
             return None
         try:

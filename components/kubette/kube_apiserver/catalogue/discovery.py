@@ -63,7 +63,7 @@ class Discovery:
         return {group: _by_priority(versions[group]) for group in sorted(versions, key=lambda group: (-priorities[group], group))}
 
     def document(self, path: str, accept: str = "") -> Document | None:
-        """The answer to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if there is no such group or version."""
+        """The response to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if there is no such group or version."""
         path = path.rstrip("/")
         aggregated = path in ("/api", "/apis") and wants_aggregated(accept)
         found = self._documents.get((path, aggregated))

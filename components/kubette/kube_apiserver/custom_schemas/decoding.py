@@ -76,7 +76,7 @@ def fill_defaults(value: Any, node: Node) -> Any:
 
 
 def type_metadata(resource: Object, object_meta: Schema, path: str) -> list[str]:
-    """Answers the paths of unknown fields. Raises DecodeError."""
+    """Returns the paths of unknown fields. Raises DecodeError."""
     if "metadata" not in resource:
         return []
     if resource["metadata"] is None:
@@ -108,7 +108,7 @@ class Decoder:
         self._has_defaults = any("default" in node for node in keywords.every(schema))
 
     def conform(self, obj: Object, keeps_nulls: bool = False) -> list[str]:
-        """An object of a client. Answers the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused."""
+        """An object of a client. Returns the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused."""
         unknown = type_metadata(obj, self._object_meta, "")
         pruning = self._pruned(obj, keeps_nulls)
         unknown += sorted(pruning.unknown)

@@ -180,7 +180,7 @@ class AtRest:
 
 
 async def _wait_healthy(reading: Reading) -> None:
-    """Raises ConfigurationError when a plugin does not answer in time."""
+    """Raises ConfigurationError when a plugin does not respond in time."""
     reason = None
     try:
         async with asyncio.timeout(max(reading.grace_s, PLUGINS_WAIT_S_MIN)):

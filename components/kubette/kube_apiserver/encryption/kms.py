@@ -32,7 +32,7 @@ SEED_BYTES = INFO_BYTES = KEY_BYTES = 32
 STATUS_PERIOD_S = 60.0
 STATUS_RETRY_S = 10.0
 WRITE_SEED_S = 180.0  # how long a plugin may be away before writes fail: within it a new key is used, or an error is seen
-# how long an answer of the health check counts
+# how long a response of the health check counts
 HEALTHY_S = 20.0
 UNHEALTHY_S = 3.0
 FIELD_BYTES_MAX = 1024

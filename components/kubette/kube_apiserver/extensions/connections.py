@@ -25,7 +25,7 @@ _ADDRESS_MISMATCH = 64
 
 
 class Unreachable(Exception):
-    """No answer came."""
+    """No response came."""
 
 
 class BadCredentials(Exception):
@@ -62,7 +62,7 @@ class Connections:
         return pool
 
     def context(self, server: ClientConfig) -> ssl.SSLContext:
-        """It verifies as Go does: any certificate of the bundle is an authority, and a common name is no name. Raises BadCredentials."""
+        """It verifies as Go does: any certificate of the bundle is a CA, and a common name is no name. Raises BadCredentials."""
         try:
             context = self._pool(server).transport.tls_context()
         except StartupError as error:
@@ -130,9 +130,9 @@ async def _wrong_name(server: ClientConfig, *, is_address: bool) -> str:
     """Go says which names the certificate has. OpenSSL does not hand out one that it refuses, so another handshake looks at it; nothing is sent."""
     from cryptography import x509
 
-    place = urllib.parse.urlsplit(server.server)
-    wanted = server.tls_server_name or place.hostname
-    _, writer = await asyncio.open_connection(place.hostname, place.port, ssl=tls.client_context(verify=False), server_hostname=wanted)
+    address = urllib.parse.urlsplit(server.server)
+    wanted = server.tls_server_name or address.hostname
+    _, writer = await asyncio.open_connection(address.hostname, address.port, ssl=tls.client_context(verify=False), server_hostname=wanted)
     shown = writer.get_extra_info("ssl_object").getpeercert(True)
     writer.transport.abort()
     certificate = x509.load_der_x509_certificate(shown)

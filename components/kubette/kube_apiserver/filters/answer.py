@@ -1,4 +1,4 @@
-"""The one way an answer leaves the server: headers, compression, and errors as `Status` objects."""
+"""The one way a response leaves the server: headers, compression, and errors as `Status` objects."""
 
 import zlib
 from dataclasses import dataclass, field, replace
@@ -16,14 +16,14 @@ JSON = "application/json"
 GZIP_FROM_BYTES = 128 * 1024  # upstream's defaultGzipThresholdBytes
 GZIP_LEVEL = 1  # likewise: the level that costs least
 _HAND_TOOLS = ("curl", "Wget", "Mozilla/5.0")
-# How the answers begin that no verb has rendered, and that have a message of Protobuf.
+# How the responses begin that no verb has rendered, and that have a message of Protobuf.
 _UNVERSIONED = tuple(b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList"))
 WARNING_MAX = 1000  # characters of a warning that are sent; upstream truncates too
 
 
 @dataclass(slots=True)
 class Answer:
-    """A whole answer (streams write themselves)."""
+    """A whole response (streams write themselves)."""
 
     body: bytes
     status: int = 200
@@ -73,7 +73,7 @@ def warning_header(message: str) -> str:
 
 
 def response(answer: Answer, request: web.BaseRequest, audit_id: str, warnings: list[str], *, is_compressed: bool) -> web.Response:
-    """The aiohttp response of an answer, compressed if it is long and the client can read that."""
+    """The aiohttp response of a response, compressed if it is long and the client can read that."""
     answer = _as_preferred(answer, request)
     body = answer.body
     out = web.Response(status=answer.status)

@@ -1,4 +1,4 @@
-"""Pure: which form of an answer the client asked for (apiserver's negotiation package).
+"""Pure: which form of a response the client asked for (apiserver's negotiation package).
 
 We encode JSON, YAML for people and, of built-in kinds, Protobuf. A client that lists nothing we can encode gets 406.
 `as=Table` and `as=PartialObjectMetadata(List)` are parameters of the media type.
@@ -60,7 +60,7 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has
 
 
 def prefers_protobuf(accept: str) -> bool:
-    """For an answer that is given whatever the client accepts: a failure, discovery."""
+    """For a response that is given whatever the client accepts: a failure, discovery."""
     try:
         return PROTOBUF in accept and negotiate(accept, transforms=False).is_protobuf
     except status.ApiError:

@@ -43,7 +43,7 @@ class Level:
     queues: dict[int, deque[Any]] = field(default_factory=dict)  # those in which somebody waits; whose turn it is comes first
 
     def enqueue(self, flow: str, ticket: Any) -> int:
-        """Answers the number of the queue. Raises Rejected."""
+        """Returns the number of the queue. Raises Rejected."""
         if self.queuing is None:
             raise Rejected("concurrency-limit")
         number = min(_hand(flow, self.queuing["queues"], self.queuing["handSize"]), key=lambda each: len(self.queues.get(each, ())))

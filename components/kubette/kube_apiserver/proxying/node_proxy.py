@@ -126,7 +126,7 @@ def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, s
 async def _ask(
     backend: http1.Asking, request: web.BaseRequest, location: Location, extra: Headers, *, upgrade: bool, method: str = ""
 ) -> http1.AnswerHead:
-    """Pass the request on, and wait for the beginning of the answer."""
+    """Pass the request on, and wait for the beginning of the response."""
     headers = [("Host", f"{location.host}:{location.port}"), *_passed_on(request, upgrade), *extra]
     has_body = request.can_read_body and not upgrade
     if not upgrade:
@@ -155,7 +155,7 @@ async def stream(
     page_prefix: str = "",
     rejects_redirects: bool = False,
 ) -> Answer | web.StreamResponse:
-    """Forward the request and stream the answer (logs, proxies).
+    """Forward the request and stream the response (logs, proxies).
 
     When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). With a `page_prefix`, the path here of what is the root there,
     redirections and the links of web pages lead where the client can follow them.
@@ -171,10 +171,10 @@ async def stream(
         if rejects_redirects and 300 <= code < 400 and any(name.lower() == "location" for name, _ in head.headers):
             return Answer(b"the backend attempted to redirect this request, which is not permitted", 502, "text/plain; charset=utf-8")
         response = web.StreamResponse(status=code)
-        place = f"{location.host}:{location.port}"
+        host_port = f"{location.host}:{location.port}"
         for name, value in head.headers:
             if name.lower() == "location" and page_prefix:
-                value = proxied_links.moved(value, place, page_prefix)
+                value = proxied_links.moved(value, host_port, page_prefix)
             if name.lower() not in HOP_BY_HOP and name.lower() not in ("content-length", "date"):
                 response.headers.add(name, value)
         is_page = page_prefix and response.content_type == "text/html" and "Content-Encoding" not in response.headers
@@ -193,7 +193,7 @@ async def stream(
                 await response.write(bytes(page) + data)
                 page.clear()
         if page:
-            await response.write(proxied_links.rewritten(bytes(page), place, page_prefix))
+            await response.write(proxied_links.rewritten(bytes(page), host_port, page_prefix))
         await response.write_eof()
         return response
     finally:
@@ -213,7 +213,7 @@ async def log_over_websocket(dialer: Opener, request: web.BaseRequest, location:
 
 
 async def upgrade(dialer: Opener, request: web.BaseRequest, location: Location, *, kubelet: bool, extra: Headers = ()) -> Answer | web.StreamResponse:
-    """Join the client's connection with one to `location`. Returns an answer only when the backend refuses the upgrade."""
+    """Join the client's connection with one to `location`. Returns a response only when the backend refuses the upgrade."""
     backend = http1.Asking(*await dialer.open(location, kubelet))
     try:
         head = await _ask(backend, request, location, extra, upgrade=True)

@@ -44,10 +44,10 @@ _ATTRIBUTE = re.compile(r"""([^\s=/>"']+)(\s*=\s*)("[^"]*"|'[^']*'|[^\s>"']+)"""
 def moved(address: str, host: str, prefix: str) -> str:
     """An address of the page as the client must ask for it. `host` is the server's own, `prefix` the path before the page's root."""
     try:
-        scheme, place, path, query, fragment = urlsplit(address)
+        scheme, netloc, path, query, fragment = urlsplit(address)
     except ValueError:
         return address
-    if (place and place != host) or not path.startswith("/") or scheme not in ("", "http", "https") or path.startswith(prefix + "/"):
+    if (netloc and netloc != host) or not path.startswith("/") or scheme not in ("", "http", "https") or path.startswith(prefix + "/"):
         return address
     return urlunsplit(("", "", prefix + path, query, fragment))
 

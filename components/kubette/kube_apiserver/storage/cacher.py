@@ -243,7 +243,7 @@ class Cacher:
         return self.ordered[bisect.bisect_left(self.ordered, low) : bisect.bisect_left(self.ordered, high)]
 
     async def consistent(self) -> int:
-        """Make the cache at least as new as every write acknowledged before this call; answers its revision."""
+        """Make the cache at least as new as every write acknowledged before this call; returns its revision."""
         await self.wait_ready()
         await self._feed.consistent()
         return self.revision

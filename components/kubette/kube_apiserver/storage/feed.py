@@ -217,7 +217,7 @@ class Feed:
             raise TooLarge(self.revision) from None
 
     async def keep_pace(self, written: int) -> None:
-        """Holds up the answer to a write that is far ahead of the stream. The write has happened: a stream that stands still does not fail it."""
+        """Holds up the response to a write that is far ahead of the stream. The write has happened: a stream that stands still does not fail it."""
         if written - self.revision > LAG_REVISIONS_MAX and self._watcher is not None and self._watcher.is_open:
             with contextlib.suppress(TooLarge):
                 await self._catch_up(written)
@@ -286,7 +286,7 @@ class Feed:
                 self._probe_sent = None
 
     async def consistent(self) -> int:
-        """Wait until everything acknowledged before this call has been delivered; answers the revision that proves it."""
+        """Wait until everything acknowledged before this call has been delivered; returns the revision that proves it."""
         revision = await self.probe()
         if self._watcher is None or not self._watcher.is_open:
             # etcd is back before the watch is: until its history has been recognised its revision says nothing about what is in the caches.

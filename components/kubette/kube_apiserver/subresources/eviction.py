@@ -44,7 +44,7 @@ async def create(call: Call) -> Answer:
 
 
 async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOptions:
-    """Say in the pod why it goes: a Job's failure policy reads that. Answers the options, whose precondition this write must not break."""
+    """Say in the pod why it goes: a Job's failure policy reads that. Returns the options, whose precondition this write must not break."""
     store = call.resource.store
     assert store is not None
 

@@ -10,7 +10,7 @@ from kubette.kube_apiserver.verbs import list as list_verb
 
 
 async def handle(call: Call) -> Answer:
-    """Answers the list of what was deleted, as upstream does."""
+    """Returns the list of what was deleted, as upstream does."""
     opts = await delete.read_options(call)
     page = await list_verb.select(call, options.list_options(call.query, watching=False))
     for found in page.records:

@@ -20,7 +20,7 @@ def ttl_of(call: Call) -> int:
 
 
 def dry_record(store: Store, obj: Object) -> Record:
-    """What would have been stored, for the answer."""
+    """What would have been stored, for the response."""
     revision = int(meta.resource_version(obj) or 0)
     return Record(keys.relative_key(store.kind, meta.namespace(obj), meta.name(obj)), revision, orjson.dumps(obj))
 

@@ -59,7 +59,7 @@ def bookmark_table(call: Call, metadata: Object) -> Object:
 
 
 def named(call: Call) -> tuple[str, str]:
-    """The apiVersion and kind of each object of the answer, unless that is a Table."""
+    """The apiVersion and kind of each object of the response, unless that is a Table."""
     if call.form.transform:
         return f"meta.k8s.io/{call.form.version}", "PartialObjectMetadata"
     return call.resource.kind.api_version, call.resource.kind.kind

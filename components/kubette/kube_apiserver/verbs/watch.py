@@ -199,7 +199,7 @@ class Watcher:
             await cacher.wait_changed(position, until)
 
     async def _begin(self, sink: Sink) -> int:
-        """Send the initial state if there is to be one; answers where the changes begin."""
+        """Send the initial state if there is to be one; returns where the changes begin."""
         opts = self._opts
         cacher = self._cacher
         core = self._call.core

@@ -73,7 +73,7 @@ def _ports(keys: Sequence[_PortKey]) -> list[Object]:
 
 
 def truncate(found: list[Object]) -> bool:
-    """Cut to capacity, ready addresses first; answers whether something was cut."""
+    """Cut to capacity, ready addresses first; returns whether something was cut."""
     total = sum(len(s.get(f) or ()) for s in found for f in ("addresses", "notReadyAddresses"))
     if total <= CAPACITY_MAX:
         return False

@@ -32,8 +32,8 @@ def _kubeconfig(options: Options) -> Path:
     if "kubeconfig" in options.changed:
         return Path(options.kubeconfig)
     usual = [Path(name) for name in os.environ.get("KUBECONFIG", "").split(":") if name] or [Path.home() / ".kube" / "config"]
-    places = [*usual, Path(config.KUBERNETES_DIR) / "admin.conf"]
-    return next((place for place in places if place.exists()), places[0])
+    candidates = [*usual, Path(config.KUBERNETES_DIR) / "admin.conf"]
+    return next((candidate for candidate in candidates if candidate.exists()), candidates[0])
 
 
 def create(flag_set: FlagSet, words: list[str]) -> int:

@@ -8,7 +8,7 @@ from kubette.kubeadm import pki
 from kubette.kubeadm.phases.context import Context
 from kubette.stdx import files
 
-# phase name -> file stem, in the order of making: an authority before what it signs.
+# phase name -> file stem, in the order of making: a CA before what it signs.
 STEMS = {
     "ca": "ca",
     "apiserver": "apiserver",

@@ -15,7 +15,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.oci import credentials, door_client, errors, reference
+from kubette.oci import credentials, errors, reference, store_client
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
@@ -149,7 +149,7 @@ async def _must_give_way(image: api_pb2.Image, wanted: str, policy: str) -> bool
     """A stand-in counts as present only while the real image cannot be had."""
     if services.STAND_IN not in image.spec.annotations:
         return False
-    return not await door_client.why_stand_in(None if policy == "Never" else reference.parse(with_tag(wanted)))
+    return not await store_client.why_stand_in(None if policy == "Never" else reference.parse(with_tag(wanted)))
 
 
 def _info(image: api_pb2.Image, ref: str) -> ImageInfo:

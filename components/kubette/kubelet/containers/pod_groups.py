@@ -1,4 +1,4 @@
-"""A control group for each pod, in which the runtime makes those of its containers (upstream's pod container manager).
+"""A cgroup for each pod, in which the runtime makes those of its containers (upstream's pod container manager).
 
 It has the pod's total requests and limits, and `podPidsLimit`. The cgroups of the classes Burstable and BestEffort
 weigh as much as their pods request together (upstream's QoS container manager).

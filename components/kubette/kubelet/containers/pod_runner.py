@@ -102,7 +102,7 @@ class PodRunner:
     # Bringing up
 
     async def sync(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
-        """Do what `actions` say. Answers in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed."""
+        """Do what `actions` say. Returns in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed."""
         if actions.kill_pod:
             if actions.create_sandbox and runtime.sandboxes:
                 self._recorder.pod(pod, NORMAL, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")

@@ -156,7 +156,7 @@ def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> Non
 
 
 def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> bool:
-    """Plan init containers; answers whether initialisation is over (sidecars are looked after even then)."""
+    """Plan init containers; returns whether initialisation is over (sidecars are looked after even then)."""
     in_sandbox = {c.id for c in runtime.containers if not actions.sandbox_id or c.sandbox_id in ("", actions.sandbox_id)}
     regular = {c["name"] for c in pod_spec.containers(pod)}
     initialized = any(c.name in regular and c.id in in_sandbox for c in runtime.containers)
@@ -195,7 +195,7 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
 
 
 def _plan_sidecar(container: pod_spec.Container, latest: Container | None, probes: ProbeResults, actions: PodActions) -> bool:
-    """Plan one sidecar; answers whether it has started, so that what follows it may go on."""
+    """Plan one sidecar; returns whether it has started, so that what follows it may go on."""
     name = container["name"]
     if latest is None or latest.state is not ContainerState.RUNNING:
         if latest is not None and latest.state is ContainerState.UNKNOWN:

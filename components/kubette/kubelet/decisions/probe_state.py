@@ -48,7 +48,7 @@ class ProbeState:
         return cls(kind, int(spec.get("successThreshold") or 1), int(spec.get("failureThreshold") or 3), INITIAL[kind])
 
     def observe(self, outcome: Result) -> bool:
-        """Count an outcome; answers whether `result` changed."""
+        """Count an outcome; returns whether `result` changed."""
         if outcome is self.last:
             self.run += 1
         else:

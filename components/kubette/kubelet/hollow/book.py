@@ -65,7 +65,7 @@ class Book:
                 probe[0].result = Result.SUCCESS
 
     def sync(self, pod: Pod, settings: Object, inputs: Inputs) -> Object:
-        """Let all happen that is due at `inputs.now`; answers the pod's status."""
+        """Let all happen that is due at `inputs.now`; returns the pod's status."""
         self._now = inputs.now
         self.due = math.inf
         self.events = []
@@ -87,7 +87,7 @@ class Book:
         return moment <= self._now
 
     def _run(self, pod: Pod, settings: Object, release: tuple[int, int]) -> bool:
-        """Do as the kubelet decides, until that changes nothing more. Answers whether the pod is over."""
+        """Do as the kubelet decides, until that changes nothing more. Returns whether the pod is over."""
         before = None
         while self._runtime is not before:
             for container in self._runtime.running():
@@ -175,7 +175,7 @@ class Book:
             self.events.append(Event("Warning", event_reason, event_message, name))
 
     def _stop(self, pod: Pod, delay_s: float) -> bool:
-        """Answers whether all has ended."""
+        """Returns whether all has ended."""
         running = self._runtime.running()
         grace_s = pod_spec.grace_period_s(pod)
         if self._stopping_since is None:

@@ -278,7 +278,7 @@ class PodWorkers:
             await self._changed.wait()
 
     async def _step(self, worker: _Worker, work: Callable[[], object], on_error: object) -> object:
-        """Run one step so that `terminate` can cancel it without ending the stream; answers `on_error` when it failed."""
+        """Run one step so that `terminate` can cancel it without ending the stream; returns `on_error` when it failed."""
         worker.step = self._scope.start(_guarded(work, on_error, worker.pod), name=f"step {pod_spec.key(worker.pod)}")
         try:
             await asyncio.wait({worker.step})

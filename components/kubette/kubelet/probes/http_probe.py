@@ -20,7 +20,7 @@ REDIRECTS_MAX = 10
 
 
 class ProbeError(Exception):
-    """The answer is no HTTP, or the host cannot be asked."""
+    """The response is no HTTP, or the host cannot be asked."""
 
 
 @dataclass(frozen=True, slots=True)

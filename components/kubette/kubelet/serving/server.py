@@ -272,7 +272,7 @@ class KubeletServer:
         return await tunnel.upgrade(request, where, self._config.streaming_idle_timeout_s)
 
     async def run(self, request: web.Request) -> web.StreamResponse:
-        """Run a command and answer what it wrote."""
+        """Run a command and return what it wrote."""
         container_id, problem = self._running_container(request)
         if problem:
             return web.Response(status=404, text=problem)
@@ -289,7 +289,7 @@ class KubeletServer:
 
 
 def file_below(root: Path, name: str) -> Path | None:
-    """The file or folder of that name, unless name or links lead out of `root`."""
+    """The file or directory of that name, unless name or links lead out of `root`."""
     try:
         path = (root / name).resolve()
         return path if path.is_relative_to(root) and (path.is_file() or path.is_dir()) else None

@@ -14,7 +14,7 @@ PRIVATE = frozenset({"authorization", "host", "content-length", "transfer-encodi
 
 
 async def upgrade(request: web.Request, url: str, idle_timeout_s: float) -> web.StreamResponse:
-    """Pass the request's connection on to `url`. Answers a response only if the other side refuses."""
+    """Pass the request's connection on to `url`. Returns a response only if the other side refuses."""
     target = urllib.parse.urlsplit(url)
     try:
         async with asyncio.timeout(DIAL_TIMEOUT_S):

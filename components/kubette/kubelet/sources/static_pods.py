@@ -36,7 +36,7 @@ class InvalidManifest(Exception):
 
 
 def checked(document: Any, path: str) -> Object:
-    """What a file of the folder says, if it is a Pod. Raises InvalidManifest."""
+    """What a file of the directory says, if it is a Pod. Raises InvalidManifest."""
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not isinstance(document, dict) or not document.get(field):
             raise no_pod(path, f"Object '{label}' is missing in '{orjson.dumps(document, option=orjson.OPT_NON_STR_KEYS).decode()}'")

@@ -137,7 +137,7 @@ class StatusManager:
                 await asyncio.sleep(RETRY_S)
 
     async def _sync(self, uid: str) -> bool:
-        """Write one pod's status; answers whether it must be tried again (it is then marked)."""
+        """Write one pod's status; returns whether it must be tried again (it is then marked)."""
         assert self._client is not None
         pod = self._pods.get(uid)
         status = self._statuses.get(uid)

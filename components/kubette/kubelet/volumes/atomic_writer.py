@@ -20,7 +20,7 @@ PATH_BYTES_MAX = 4096
 
 
 def write(directory: Path, payload: Mapping[str, File], group: int | None = None) -> bool:
-    """Make the directory show exactly `payload` (relative paths); answers whether anything changed. Raises OSError, ValueError."""
+    """Make the directory show exactly `payload` (relative paths); returns whether anything changed. Raises OSError, ValueError."""
     for path in payload:
         if not path or path.startswith(("/", "..")) or ".." in path.split("/") or len(path) > PATH_BYTES_MAX:
             raise ValueError(f"invalid path {path!r}: must not be absolute, contain or begin with '..'")

@@ -37,7 +37,7 @@ from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
-# The folder of each kind that has files of its own.
+# The directory of each kind that has files of its own.
 PLUGIN = {kind: PLUGINS[kind].replace("/", "~") for kind in ("emptyDir", *persistent.READ_ONLY)}
 STATS_PERIOD_S = 60.0  # upstream's volumeStatsAggPeriod
 IN_MEMORY = ("secret", "projected", "downwardAPI")
@@ -64,7 +64,7 @@ class VolumeManager:
         self._recorder = recorder or EventRecorder(None, "")
         self._local = LocalVolumes(root_dir)
         self._expander = Expander(claims, self._recorder, self._local.grow)
-        # The claims that each pod has begun to use, with the volume's folder: by pod, then by the volume's name in it.
+        # The claims that each pod has begun to use, with the volume's directory: by pod, then by the volume's name in it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
         self._stats: dict[str, tuple[float, list[Object]]] = {}

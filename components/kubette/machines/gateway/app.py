@@ -40,7 +40,7 @@ LISTEN_BACKLOG = 1024
 CONTROL_BYTES_MAX = 1 << 20
 
 
-def main(place: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket: socket.socket | None, channel: socket.socket) -> int:
+def main(cluster_dir: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket: socket.socket | None, channel: socket.socket) -> int:
     """Run in a fork of the supervisor until SIGTERM, or until the supervisor is gone."""
     run.set_title(f"kubette: gateway {cluster.name}", [])
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -50,8 +50,8 @@ def main(place: layout.Layout, cluster: spec.Cluster, switch_fd: int, api_socket
     host_side.submit(int).result()
     namespaces.setns(switch_fd, namespaces.CLONE_NEWNET)
     os.close(switch_fd)
-    clocks.adopt(place)
-    run.run_loop(Gateway(place, cluster, api_socket, channel, host_side).serve())
+    clocks.adopt(cluster_dir)
+    run.run_loop(Gateway(cluster_dir, cluster, api_socket, channel, host_side).serve())
     return 0
 
 
@@ -94,18 +94,18 @@ class Gateway:
 
     def __init__(
         self,
-        place: layout.Layout,
+        cluster_dir: layout.Layout,
         cluster: spec.Cluster,
         api_socket: socket.socket | None,
         channel: socket.socket,
         host_side: concurrent.futures.Executor,
     ) -> None:
-        self._layout = place
+        self._layout = cluster_dir
         self._cluster = cluster
         self._api_socket = api_socket
         self._channel = channel
         self._host_side = host_side
-        self._admin = place.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
+        self._admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
         self._on: set[str] = set()
         self._forwarders: list[forwarding.TcpForwarder] = []

@@ -15,7 +15,7 @@ class SourcesError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """One place of packages. A suite that ends in a slash is a folder with a Packages file of its own ("flat")."""
+    """One place of packages. A suite that ends in a slash is a directory with a Packages file of its own ("flat")."""
 
     uri: str
     suite: str

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from aiohttp import web
 
 from kubette.component_base import flags, notify, option, run
-from kubette.oci import door_client, manifests, reference
+from kubette.oci import manifests, reference, store_client
 from kubette.runtime import image_catalogue
 from kubette.runtime.for_containerd import packing, parts
 
@@ -39,7 +39,7 @@ class Mirror:
         asked = request.match_info
         digest = asked["name"]
         if ":" not in digest:
-            only_own = asked["mirror"] == "own" or not await door_client.why_stand_in()
+            only_own = asked["mirror"] == "own" or not await store_client.why_stand_in()
             digest = self._pack(reference.Reference(f"{request.query.get('ns')}/{asked['path']}", asked["name"]), only_own)
         if digest not in self._blobs:
             raise web.HTTPNotFound

@@ -30,9 +30,9 @@ def start(path: str) -> None:
     import setproctitle
 
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-    with socket.socket(socket.AF_UNIX) as door:
-        door.bind(path)
-        door.listen()
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(path)
+        server.listen()
         if os.fork():
             return
         try:
@@ -40,9 +40,9 @@ def start(path: str) -> None:
             setproctitle.setproctitle("kubette-runc users")
             for stream in range(3):  # the container's, whose end must be seen
                 os.dup2(os.open(os.devnull, os.O_RDWR), stream)
-            os.closerange(3, door.fileno())
-            os.closerange(door.fileno() + 1, 1 << 16)
-            _Agent().serve(door)
+            os.closerange(3, server.fileno())
+            os.closerange(server.fileno() + 1, 1 << 16)
+            _Agent().serve(server)
         finally:
             os._exit(0)
 
@@ -53,17 +53,17 @@ class _Agent:
         self._namespace = os.readlink("/proc/self/ns/user")
         self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its time of birth
 
-    def serve(self, door: socket.socket) -> None:
-        links = {door.accept()[0].detach()}
+    def serve(self, server: socket.socket) -> None:
+        links = {server.accept()[0].detach()}
         listeners = set[int]()
         while links or listeners:
             poll = select.poll()
-            for fd in (door.fileno(), *links, *listeners):
+            for fd in (server.fileno(), *links, *listeners):
                 poll.register(fd, select.POLLIN)
             for fd, events in poll.poll():
                 with contextlib.suppress(OSError):  # who asked has been killed or interrupted
-                    if fd == door.fileno():
-                        links.add(door.accept()[0].detach())
+                    if fd == server.fileno():
+                        links.add(server.accept()[0].detach())
                     elif fd in links:
                         links.remove(fd)
                         with socket.socket(fileno=fd) as link:

@@ -86,7 +86,7 @@ class Tracee:
         return values
 
     def call(self, number: int, argument: int) -> bool:
-        """Put a call in the place of the next one that the stopped thread makes, which it then makes again. Answers whether it succeeded."""
+        """Put a call in the place of the next one that the stopped thread makes, which it then makes again. Returns whether it succeeded."""
         at = _REGISTERS[os.uname().machine]
         self._run_to_edge_of_call()
         own = self._transfer(_GET_REGISTERS, _GENERAL, (ctypes.c_int64 * at.size)())

@@ -17,11 +17,11 @@ from kubette.tools.at import server
 from kubette.tools.at.past import Past
 
 
-async def run(place: layout.Layout, revision: int, words: list[str]) -> int:
+async def run(cluster_dir: layout.Layout, revision: int, words: list[str]) -> int:
     """Run kubectl with these arguments, and return its exit code."""
-    cluster = place.load()
+    cluster = cluster_dir.load()
     try:
-        config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(place, cluster)))
+        config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except kubeconfig.KubeconfigError as error:
         raise CommandError(f'cannot reach cluster "{cluster.name}": {error}') from None
     async with rest.Client(config, user_agent="kubette") as api:

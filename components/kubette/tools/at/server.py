@@ -23,7 +23,7 @@ HOST = "127.0.0.1"
 
 @contextlib.asynccontextmanager
 async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
-    """Answers the kubeconfig that leads there. `folder` is private, and takes the key."""
+    """Returns the kubeconfig that leads there. `folder` is private, and takes the key."""
     now = datetime.datetime.now(datetime.UTC)
     token = secrets.token_urlsafe()
     authority_key, key = pki.new_keys(2, "ECDSA-P256")

@@ -17,7 +17,7 @@ MANIFESTS = "/etc/kubernetes/manifests"
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file or folder as its machine sees it. `owner` and `group` are names, or numbers where the machine has no name."""
+    """A file or directory as its machine sees it. `owner` and `group` are names, or numbers where the machine has no name."""
 
     path: str
     mode: int

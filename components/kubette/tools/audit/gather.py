@@ -18,9 +18,9 @@ API_TIMEOUT_S = 20.0
 LISTED = (resources.CLUSTERROLES, resources.CLUSTERROLEBINDINGS, resources.ROLES, resources.ROLEBINDINGS, resources.SERVICEACCOUNTS)
 
 
-def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
+def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     """Of a cluster that runs."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         states = {each["name"]: each for each in control.status()["machines"]}
     powered = {name: each["pid"] for name, each in states.items() if each["state"] == "running"}
     started = {name: on_machines.start(pid, functools.partial(survey.tell, name)) for name, pid in powered.items()}
@@ -38,7 +38,7 @@ def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
             unexamined += [f"{one} does not run on {machine.name}" for one in _expected(cluster, machine) if one not in machines[-1].processes]
     objects = None
     try:
-        objects = asyncio.run(_list(admin_kubeconfig.of_cluster(place, cluster)))
+        objects = asyncio.run(_list(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, CommandError, OSError, kubeconfig.KubeconfigError) as error:
         unexamined.append(f"roles and accounts: {error}")
     return Facts(cluster.style, tuple(machines), objects, tuple(default_roles.load()), tuple(unexamined))

@@ -71,7 +71,7 @@ class Chaos:
         if isinstance(place, str):
             spec.check_name(place)
             place = layout.of(place)
-        self.place = place
+        self.cluster_dir = place
 
     def kill(
         self,
@@ -205,12 +205,12 @@ class Chaos:
 
         When no fault is left, this also waits until the components that ran before the faults serve again.
         """
-        if ids is None and not fault_journal.path(self.place).exists() and self.place.is_running():
+        if ids is None and not fault_journal.path(self.cluster_dir).exists() and self.cluster_dir.is_running():
             return []  # a cluster that never had a fault gets no daemon
         wanted = [record["id"] for record in self.in_force()] if ids is None else list(ids)
         self._call("Heal", ids=wanted)
         # From the journal, for some may have ended by themselves.
-        return [record for record in fault_journal.read(self.place) if record["event"] == fault_journal.HEALED and record["id"] in wanted]
+        return [record for record in fault_journal.read(self.cluster_dir) if record["event"] == fault_journal.HEALED and record["id"] in wanted]
 
     def leader(self, component: str = names.ETCD) -> str:
         """Return the name of the machine on which etcd, kube-controller-manager or kube-scheduler leads."""
@@ -218,7 +218,7 @@ class Chaos:
 
     def in_force(self) -> list[Record]:
         """Return the records of the faults that have not been healed."""
-        return fault_journal.in_force(self.place)
+        return fault_journal.in_force(self.cluster_dir)
 
     def _at(self, verb: str, component: str, machine: Machines | None, flags: list[str]) -> Fault:
         return self.inject([verb, component, *([] if machine is None else [_joined(machine)]), *flags])
@@ -239,7 +239,7 @@ class Chaos:
     def _connect(self) -> socket.socket | None:
         daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            with layout.in_directory_of(fault_journal.daemon_socket(self.place)) as name:
+            with layout.in_directory_of(fault_journal.daemon_socket(self.cluster_dir)) as name:
                 daemon.connect(name)
         except OSError:
             daemon.close()
@@ -248,12 +248,17 @@ class Chaos:
         return daemon
 
     def _start_daemon(self) -> socket.socket:
-        command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(self.place.root)]
+        command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(self.cluster_dir.root)]
         started = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False)
         daemon = None if started.returncode else targets.wait_for(self._connect, START_TIMEOUT_S)
         if daemon is None:
             raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
         return daemon
+
+    @property
+    def place(self) -> layout.Layout:
+        """The former name of `cluster_dir`."""
+        return self.cluster_dir
 
 
 def _joined(machines: Machines) -> str:

@@ -21,7 +21,7 @@ class WrongClock(Fault):
         self.memo["since"] = {}
 
     def _add(self, machine: str, step_s: float, drift: float) -> None:
-        clocks = Clock(self.site.place)
+        clocks = Clock(self.site.cluster_dir)
         now = clocks.setting(machine)
         skew_s = round(now.skew_s + step_s, 6)
         clocks.skew(machine, 0.0 if drift and abs(skew_s) < RIGHT_WITHIN_S else skew_s, round(now.drift + drift, 9))

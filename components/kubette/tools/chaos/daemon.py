@@ -59,12 +59,12 @@ class InForce:
 class Daemon:
     """Each client has a thread, and so has each fault."""
 
-    def __init__(self, place: layout.Layout, supervisor_pid: int) -> None:
-        self._site = Site(place)
+    def __init__(self, cluster_dir: layout.Layout, supervisor_pid: int) -> None:
+        self._site = Site(cluster_dir)
         self._boot = fault_journal.boot_of(supervisor_pid)
         self._lock = threading.Lock()
         self._in_force: dict[int, InForce] = {}
-        self._last_id = max((record["id"] for record in fault_journal.read(place)), default=0)
+        self._last_id = max((record["id"] for record in fault_journal.read(cluster_dir)), default=0)
         self._before: set[recovery.Post] = set()  # what ran before the faults that are in force
         self._methods: dict[str, Callable[..., Any]] = {
             "Inject": self._inject,
@@ -81,7 +81,7 @@ class Daemon:
                 answer = {"error": _cause(error)}
             except Exception as error:
                 traceback.print_exception(error)
-                answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.place)}"}
+                answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.cluster_dir)}"}
             try:
                 connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
             except OSError:  # Ctrl-C: nobody knows of the fault, so nobody would heal it
@@ -131,9 +131,9 @@ class Daemon:
                 "memo": fault.memo,
             }
             if not self._in_force:
-                fault_journal.shorten(self._site.place)
+                fault_journal.shorten(self._site.cluster_dir)
             self._in_force[self._last_id] = held = InForce(fault, dict(record), threading.Lock())
-            fault_journal.append(self._site.place, record)
+            fault_journal.append(self._site.cluster_dir, record)
         if asked.verb == "restart":
             return [record, *self._heal([record["id"]])]
         threading.Thread(target=self._attend, args=(held,), daemon=True).start()
@@ -208,11 +208,11 @@ class Daemon:
         with self._lock:
             if self._in_force.pop(held.record["id"], None):
                 held.record.update(time=SYSTEM_CLOCK.wall(), event=fault_journal.HEALED, proof=proof, memo={})
-                fault_journal.append(self._site.place, held.record)
+                fault_journal.append(self._site.cluster_dir, held.record)
 
     def heal_leftovers(self) -> None:
         """Of a daemon that was killed."""
-        for record in reversed(fault_journal.in_force(self._site.place)):
+        for record in reversed(fault_journal.in_force(self._site.cluster_dir)):
             fault = self._make(request.parse(shlex.split(record["command"])[2:]))
             fault.machines, fault.peers, fault.component, fault.memo = record["machines"], record["peers"], record["component"], record["memo"]
             self._in_force[record["id"]] = held = InForce(fault, record, threading.Lock())
@@ -224,7 +224,7 @@ class Daemon:
         for held in reversed(list(self._in_force.values())):
             with contextlib.suppress(*_TOLD):
                 self._undo(held, WENT_DOWN)
-            with contextlib.suppress(OSError):  # the cluster's folder may be gone too
+            with contextlib.suppress(OSError):  # the cluster's directory may be gone too
                 self._note_healed(held, WENT_DOWN)
 
 
@@ -234,17 +234,17 @@ def _cause(error: Exception) -> str:
     )
 
 
-def log_of(place: layout.Layout) -> Path:
-    return place.supervisor_log.with_name("chaos.log")
+def log_of(cluster_dir: layout.Layout) -> Path:
+    return cluster_dir.supervisor_log.with_name("chaos.log")
 
 
-def main(place: layout.Layout) -> int:
+def main(cluster_dir: layout.Layout) -> int:
     """Ends when the daemon listens, in a process that is nobody's child; or when another one does."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         supervisor_pid = control.status()["pid"]
     supervisor = descriptors.pidfd_open(supervisor_pid)
-    fault_journal.folder(place).mkdir(mode=0o700, exist_ok=True)
-    lock = os.open(fault_journal.daemon_lock(place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    fault_journal.folder(cluster_dir).mkdir(mode=0o700, exist_ok=True)
+    lock = os.open(fault_journal.daemon_lock(cluster_dir), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -253,16 +253,16 @@ def main(place: layout.Layout) -> int:
         with open(users, "rb") as namespace:
             namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    fault_journal.daemon_socket(place).unlink(missing_ok=True)
-    with layout.in_directory_of(fault_journal.daemon_socket(place)) as name:
+    fault_journal.daemon_socket(cluster_dir).unlink(missing_ok=True)
+    with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:
         listener.bind(name)
     listener.listen()
     if os.fork():
         return 0
     os.chdir("/")
-    machine.redirect_output(machine.open_log(log_of(place)))
-    process_title.set_command_line([f"kubette: chaos {place.root.name}"], os.environ, "kubette")
-    daemon = Daemon(place, supervisor_pid)
+    machine.redirect_output(machine.open_log(log_of(cluster_dir)))
+    process_title.set_command_line([f"kubette: chaos {cluster_dir.root.name}"], os.environ, "kubette")
+    daemon = Daemon(cluster_dir, supervisor_pid)
     daemon.heal_leftovers()
     while supervisor not in select.select([supervisor, listener.fileno()], [], [])[0]:
         threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()

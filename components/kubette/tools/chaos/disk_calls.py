@@ -15,7 +15,7 @@ class Does(Enum):
     WRITE = auto()
     SYNC = auto()
     OPEN = auto()
-    MAKE = auto()  # a folder, a link
+    MAKE = auto()  # a directory, a link
     CHANGE = auto()  # needs no room
     MEASURE = auto()
 
@@ -79,7 +79,7 @@ def reaches_disk(call: Call, following: int, exists: bool) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Mount:
-    """`root` is the folder of the device that is shown at `point`; `upper` is where an overlay writes."""
+    """`root` is the directory of the device that is shown at `point`; `upper` is where an overlay writes."""
 
     device: str
     root: str

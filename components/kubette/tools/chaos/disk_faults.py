@@ -36,7 +36,7 @@ class DiskFault(Fault):
 
     @property
     def root(self) -> Path:
-        return self.site.place.machine_root(self.machines[0]).resolve()
+        return self.site.cluster_dir.machine_root(self.machines[0]).resolve()
 
     def on_host(self, path: str) -> Path:
         found = Path(os.path.realpath(self.root / posixpath.normpath(path).lstrip("/")))
@@ -173,7 +173,7 @@ class Cut(Damage):
                 raise names.ChaosError(f"{self.memo['path']} has {written} bytes, and at most {CUT_BYTES_MAX} can be cut")
             at = written - self.request.bytes
             self.memo["kept"] = f"cut-{os.urandom(4).hex()}"
-            files.write_atomic(fault_journal.folder(self.site.place) / self.memo["kept"], os.pread(fd, self.request.bytes, at), mode=0o600)
+            files.write_atomic(fault_journal.folder(self.site.cluster_dir) / self.memo["kept"], os.pread(fd, self.request.bytes, at), mode=0o600)
             self.mark_time()
             os.ftruncate(fd, at)
             self.memo |= {"at": at, "size": size, "context": self.context(fd, at)}
@@ -182,7 +182,7 @@ class Cut(Damage):
         return f"{self.memo['path']} on {self.machines[0]} had {written} bytes and has {at}"
 
     def maybe_repair(self, fd: int) -> bool:
-        end = (fault_journal.folder(self.site.place) / self.memo["kept"]).read_bytes()
+        end = (fault_journal.folder(self.site.cluster_dir) / self.memo["kept"]).read_bytes()
         at = self.memo["at"]
         if self.context(fd, at) != self.memo["context"] or os.pread(fd, len(end), at).strip(b"\0"):
             return False
@@ -194,5 +194,5 @@ class Cut(Damage):
     def undo(self) -> str:
         said = super().undo()
         if "kept" in self.memo:
-            (fault_journal.folder(self.site.place) / self.memo["kept"]).unlink(missing_ok=True)
+            (fault_journal.folder(self.site.cluster_dir) / self.memo["kept"]).unlink(missing_ok=True)
         return said

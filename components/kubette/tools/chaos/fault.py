@@ -28,11 +28,11 @@ class Fault(abc.ABC):
 
     @abc.abstractmethod
     def hit(self) -> str:
-        """Answers the proof. Raises ChaosError when there is none; `undo` follows then."""
+        """Returns the proof. Raises ChaosError when there is none; `undo` follows then."""
 
     @abc.abstractmethod
     def undo(self) -> str:
-        """Take the cause away, without waiting for the cluster to recover. Answers what was done."""
+        """Take the cause away, without waiting for the cluster to recover. Returns what was done."""
 
     def ended(self) -> str:
         """How it came to an end by itself; empty while it lasts."""

@@ -1,4 +1,4 @@
-"""Limits of CPU, memory and descriptors, kept from outside: an ordinary user has no control groups on most hosts.
+"""Limits of CPU, memory and descriptors, kept from outside: an ordinary user has no cgroups on most hosts.
 
 The CPU is rationed by stopping and continuing the process, as cpulimit does; memory is measured, and the largest process killed, as the kernel's
 OOM killer would. A process that takes the target's place is limited too.
@@ -116,7 +116,7 @@ class Limit(Fault):
                     resource.prlimit(each.pid, resource.RLIMIT_NOFILE, (self.request.descriptors, hard))
 
     def _limit_memory(self, found: list[Process]) -> int:
-        """On each machine by itself; answers the most that is used on one."""
+        """On each machine by itself; returns the most that is used on one."""
         most = 0
         for machine in {each.machine for each in found} if self.request.memory else ():
             used = {each: _memory_bytes(each) for each in found if each.machine == machine}

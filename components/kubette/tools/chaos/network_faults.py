@@ -103,8 +103,8 @@ class Link(NetworkFault):
             is_reset = stack.enter_context(probes.connection(sender, receiver, PROOF_TIMEOUT_S)) if self.request.reset else None
             dice = random.Random(self.request.seed)
             self._wire = self.in_switch(lambda: wire.Wire(self.memo["number"], self.request, self._directions, dice))
-            self._carrier = threading.Thread(target=self._wire.carry, args=(self.over,), daemon=True)
-            self._carrier.start()
+            self._forwarder = threading.Thread(target=self._wire.carry, args=(self.over,), daemon=True)
+            self._forwarder.start()
             not_from_a_wire = nft.frame_source() + nft.differs(wire.MAC_PREFIX)
             self.drop(self._directions, {_ENTERING: not_from_a_wire, _SENT_BY_SWITCH: nft.source() + nft.is_in("gateway")})
             return self._prove(probes.Datagrams(sender, receiver, stack), is_reset)
@@ -139,7 +139,7 @@ class Link(NetworkFault):
         said = super().undo()
         self.site.links.pop(self.memo["number"], None)
         if self._wire is not None:
-            self._carrier.join()
+            self._forwarder.join()
             counts = self._wire.counts
             said = ", ".join(
                 [f"it carried {counts['packets']} packets", *(f"{counts[name]} were {word}" for name, word in _SAID.items() if counts[name])]

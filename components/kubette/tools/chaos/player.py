@@ -38,7 +38,7 @@ def check_whole(chaos: Chaos) -> None:
     refusal = "cannot keep etcd's quorum in a storm: {}; --lose-quorum does not try"
     if held := chaos.in_force():
         raise names.ChaosError(refusal.format(f"fault {held[0]['id']} is in force (kubette chaos heal)"))
-    site = Site(chaos.place)
+    site = Site(chaos.cluster_dir)
     members = [each.name for each in site.cluster.etcd_members]
     serving = {each.machine for each in site.components(names.ETCD, members)}
     if away := [name for name in members if name not in serving]:
@@ -75,5 +75,5 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
                 held[indexes[0]] = records[-1]["id"], SYSTEM_CLOCK.monotonic() + step.for_s
             tell(records)
     finally:
-        if held and chaos.place.is_running():
+        if held and chaos.cluster_dir.is_running():
             heal(list(held))

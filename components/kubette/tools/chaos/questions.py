@@ -67,7 +67,7 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     from kubette.client import kubeconfig, rest, transport
 
     async def get() -> dict[str, Any]:
-        config = kubeconfig.from_file(str(site.place.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig))
+        config = kubeconfig.from_file(str(site.cluster_dir.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig))
         config = dataclasses.replace(config, server=f"https://127.0.0.1:{spec.API_PORT}", tls_server_name="kubernetes")
         async with rest.Client(config, user_agent="kubette-chaos") as api, asyncio.timeout(ANSWER_TIMEOUT_S):
             return dict(await api.request("GET", path))

@@ -120,17 +120,17 @@ def in_network(path: str, work: Callable[[], T]) -> T:
 class Site:
     """A running cluster. Every answer is of the present moment."""
 
-    def __init__(self, place: layout.Layout) -> None:
-        self.place = place
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self.cluster_dir = cluster_dir
         self.paused: set[int] = set()  # by faults: a limit of CPU must not continue them
         self.links: dict[int, tuple[sides.Direction, ...]] = {}  # that are bad: two wires would each pass a packet on
 
     @property
     def cluster(self) -> spec.Cluster:
-        return self.place.load()
+        return self.cluster_dir.load()
 
     def call(self, method: str, **params: Any) -> Any:
-        with client.Control(self.place) as control:
+        with client.Control(self.cluster_dir) as control:
             return control.call(method, **params)
 
     def machines(self) -> dict[str, dict[str, Any]]:
@@ -170,6 +170,11 @@ class Site:
 
     def components(self, name: str, machines: Iterable[str] | None = None) -> list[Process]:
         return topmost(each for each in self.processes(machines) if each.name == name and each.is_component)
+
+    @property
+    def place(self) -> layout.Layout:
+        """The former name of `cluster_dir`."""
+        return self.cluster_dir
 
 
 def _of_machine(machine: str, init_pid: int) -> list[Process]:

@@ -26,7 +26,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import disk_calls, ptrace
 from kubette.tools.chaos.disk_calls import Does
 
-STOPS_AT_ONCE = 256  # then the door and the held calls have their turn
+STOPS_AT_ONCE = 256  # then the listener and the held calls have their turn
 MOUNTS_FRESH_S = 0.5
 IDLE_S = 1.0
 PATH_BYTES_MAX = 4096
@@ -57,7 +57,7 @@ class Tracer:
                 _seize(task)
             seized.update(fresh)
 
-    def serve(self, door: socket.socket) -> None:
+    def serve(self, listener: socket.socket) -> None:
         """Until standard input ends, or the machine."""
         while True:
             for _ in range(STOPS_AT_ONCE):
@@ -80,7 +80,7 @@ class Tracer:
             if woken is None or woken.si_signo == signal.SIGIO or signal.sigtimedwait({signal.SIGIO}, 0):
                 if select.select([0], [], [], 0)[0]:
                     return
-                _admit(door)
+                _admit(listener)
 
     def _stopped(self, task: int, status: int) -> None:
         if not ptrace.is_at_call(status):
@@ -177,11 +177,11 @@ def _seize(task: int) -> None:
             raise OSError(error.errno, f"cannot trace {status['Name']}: {why}") from None
 
 
-def _admit(door: socket.socket) -> None:
+def _admit(listener: socket.socket) -> None:
     """Whoever enters the machine from outside descends from none of its processes."""
     with contextlib.suppress(BlockingIOError):
         while True:
-            with door.accept()[0] as newcomer, contextlib.suppress(OSError):
+            with listener.accept()[0] as newcomer, contextlib.suppress(OSError):
                 _seize(struct.unpack("3i", newcomer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
 
 
@@ -210,12 +210,12 @@ def main(init_pid: int, mode: str, folder: str, delay_s: float) -> None:
     process_title.set_command_line([f"kubette: disk {mode}"], os.environ, "kubette")
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
     tracer = Tracer(init_pid, mode, folder, delay_s)
-    door_path = Path(f"/proc/{init_pid}/root{enter.TRACER_DOOR}")
-    door_path.unlink(missing_ok=True)
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as door:
-        door.bind(str(door_path))
-        door.listen()
-        for fd in (0, door.fileno()):
+    socket_path = Path(f"/proc/{init_pid}/root{enter.TRACER_SOCKET}")
+    socket_path.unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as listener:
+        listener.bind(str(socket_path))
+        listener.listen()
+        for fd in (0, listener.fileno()):
             fcntl.fcntl(fd, fcntl.F_SETOWN, os.getpid())
             fcntl.fcntl(fd, fcntl.F_SETFL, os.O_ASYNC | os.O_NONBLOCK)
         tracer.seize_machine()
@@ -226,9 +226,9 @@ def main(init_pid: int, mode: str, folder: str, delay_s: float) -> None:
             finally:
                 os._exit(0)
         with contextlib.suppress(ChildProcessError):
-            tracer.serve(door)
+            tracer.serve(listener)
     with contextlib.suppress(OSError):
-        door_path.unlink()
+        socket_path.unlink()
     print(json.dumps({"hits": tracer.hits}))
 
 

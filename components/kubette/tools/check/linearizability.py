@@ -85,28 +85,28 @@ def refusal(operations: Sequence[Operation], model: Model = register, initial: A
     """Of the operations of one key. Raises UndecidedError."""
     ordered = sorted(operations, key=lambda each: each.call)
     # At one instant calls come before returns: what touches is concurrent.
-    events = [(each.call, 0, place) for place, each in enumerate(ordered)]
-    events += [(each.ret, 1, place) for place, each in enumerate(ordered) if each.ret is not None]
+    events = [(each.call, 0, position) for position, each in enumerate(ordered)]
+    events += [(each.ret, 1, position) for position, each in enumerate(ordered) if each.ret is not None]
     under_way: dict[int, Operation] = {}
     unknown = 0  # bits of operations that never return
     possible: set[_Possibility] = {(initial, 0)}
-    for _, is_return, place in sorted(events):
+    for _, is_return, position in sorted(events):
         if not is_return:
-            under_way[place] = ordered[place]
-            if ordered[place].ret is None:
-                unknown |= 1 << place
+            under_way[position] = ordered[position]
+            if ordered[position].ret is None:
+                unknown |= 1 << position
             continue
         before = possible
-        possible = _smallest(_explained(before, place, under_way, unknown, model), unknown)
+        possible = _smallest(_explained(before, position, under_way, unknown, model), unknown)
         if not possible:
-            return Refusal(ordered[place], _told(ordered[place], before, under_way.values()))
-        del under_way[place]
+            return Refusal(ordered[position], _told(ordered[position], before, under_way.values()))
+        del under_way[position]
     return None
 
 
-def _explained(before: Iterable[_Possibility], place: int, under_way: dict[int, Operation], unknown: int, model: Model) -> set[_Possibility]:
+def _explained(before: Iterable[_Possibility], position: int, under_way: dict[int, Operation], unknown: int, model: Model) -> set[_Possibility]:
     """Every possibility in which the operation at `place` has happened; its bit is cleared, for it is over."""
-    bit = 1 << place
+    bit = 1 << position
     reads = [(1 << other, each) for other, each in under_way.items() if each.kind in READS and each.ret is not None]
     writes = [(1 << other, each) for other, each in under_way.items() if each.kind not in READS]
     found: set[_Possibility] = set()
@@ -128,7 +128,7 @@ def _explained(before: Iterable[_Possibility], place: int, under_way: dict[int, 
                     following.add(_with_reads(after, done | other, reads, model) if reads else (after, done | other))
         level = following
         if len(seen) + len(level) > MAX_STATES:
-            raise UndecidedError(f"more than {MAX_STATES} possibilities at {_shown(under_way[place])}")
+            raise UndecidedError(f"more than {MAX_STATES} possibilities at {_shown(under_way[position])}")
     return found
 
 

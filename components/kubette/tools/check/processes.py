@@ -1,6 +1,6 @@
 """What runs on the machines, by the host's /proc: no kubelet or runtime is asked, for a process that they have lost is what is looked for.
 
-Every container has its termination log mounted from a folder that names its pod and itself, whatever the runtime.
+Every container has its termination log mounted from a directory that names its pod and itself, whatever the runtime.
 """
 
 import os
@@ -15,13 +15,13 @@ COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-schedul
 _CONTAINER = re.compile(r"/pods/([0-9a-f-]+)/containers/([^/ ]+)/")
 
 
-def running(place: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
+def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
     """On the machines with these PID 1s. All that is answered was alive at one moment: a process and its successor are not both in it."""
     children: dict[int, list[tuple[int, int]]] = {}
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
         if (state := _state(pid)) is not None:
             children.setdefault(state[0], []).append((pid, state[1]))
-    found = [each for machine, init in inits.items() for each in _of_machine(machine, init, children, _pod_names(place.machine_root(machine)))]
+    found = [each for machine, init in inits.items() for each in _of_machine(machine, init, children, _pod_names(cluster_dir.machine_root(machine)))]
     return [each for each in found if (state := _state(each.pid)) is not None and state[1] == each.started]
 
 

@@ -33,9 +33,9 @@ class Plan:
 
 
 @contextlib.contextmanager
-def recording(place: layout.Layout, plan: Plan, file: IO[str]) -> Iterator[site.Errand]:
+def recording(cluster_dir: layout.Layout, plan: Plan, file: IO[str]) -> Iterator[site.Errand]:
     """The clients work when the block is entered; `file` has the whole history when it is left. Raises CommandError."""
-    with site.at_switch(place, _Recorder(site.of(place), plan, file).run) as errand:
+    with site.at_switch(cluster_dir, _Recorder(site.of(cluster_dir), plan, file).run) as errand:
         errand.wait_begun()
         yield errand
 
@@ -56,7 +56,7 @@ class _Recorder:
         self._file.write(history.encode(line))
 
     async def run(self, stop: asyncio.Event, begun: Callable[[], None]) -> None:
-        self._write(history.Begin(history.FORMAT, self._site.place.root.name, self._started))
+        self._write(history.Begin(history.FORMAT, self._site.cluster_dir.root.name, self._started))
         run = f"{AGENT}-{secrets.token_hex(3)}"
         plan = self._plan
         stores: dict[str, list[Server]] = {
@@ -78,7 +78,7 @@ class _Recorder:
         for server in (server for servers in stores.values() for server in servers):
             await server.close()
         await self._look_last()
-        for entry in fault_journal.read(self._site.place):
+        for entry in fault_journal.read(self._site.cluster_dir):
             if entry["time"] >= self._started:
                 self._write(history.Fault(round(entry["time"] - self._started, 3), f"{entry['event']}: {entry['command']}"))
         self._write(history.End(self._now()))

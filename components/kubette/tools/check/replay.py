@@ -25,8 +25,8 @@ class Answered:
             self._newest.append(self._newest[-1] if self._newest and self._newest[-1].revision >= call.revision else call)
 
     def newest_before(self, time: float) -> Call | None:
-        place = bisect.bisect_left(self._times, time)
-        return self._newest[place - 1] if place else None
+        position = bisect.bisect_left(self._times, time)
+        return self._newest[position - 1] if position else None
 
     def floor(self, call: Call) -> int:
         """A revision that the store had reached before the call."""

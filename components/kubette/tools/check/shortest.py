@@ -21,36 +21,36 @@ def of(operations: Sequence[Operation], refused: Operation) -> list[Operation]:
         # From the end, since what comes later holds what it has seen.
         for end in range(len(before), 0, -size):
             rest = without(kept, set(before[max(end - size, 0) : end]), sources)
-            if len(rest) < len(kept) and _has_no_order([known[place] for place in rest]):
+            if len(rest) < len(kept) and _has_no_order([known[position] for position in rest]):
                 kept = rest
         if size == 1 and kept is before:
-            return [known[place] for place in kept]
+            return [known[position] for position in kept]
         size = max(size // 2, 1)
 
 
 def without(kept: Sequence[int], unwanted: set[int], sources: Sequence[set[int]]) -> list[int]:
     """Less those of the unwanted that nothing of the rest depends on."""
-    needed = {place for place in kept if place not in unwanted}
+    needed = {position for position in kept if position not in unwanted}
     fresh = needed
-    while fresh := {source for place in fresh for source in sources[place]} - needed:
+    while fresh := {source for position in fresh for source in sources[position]} - needed:
         needed |= fresh
-    return [place for place in kept if place in needed]
+    return [position for position in kept if position in needed]
 
 
 def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
     """The places of the writes that its answer, or its effect, may rest on."""
-    writes = {place: each for place, each in enumerate(known) if _may_change(each) and each is not operation}
+    writes = {position: each for position, each in enumerate(known) if _may_change(each) and each is not operation}
     if operation.kind == "put" or (operation.kind == "delete" and operation.ret is None):
         return set()
     is_exact = {"get": True, "cas": operation.result is not False, "delete": operation.result == 0}[operation.kind]
     seen = operation.result if operation.kind == "get" else operation.argument[0] if operation.kind == "cas" else None
     if is_exact and seen is not None:
-        return {place for place, each in writes.items() if _leaves(each) == seen}
+        return {position for position, each in writes.items() if _leaves(each) == seen}
     # It only tells that there was nothing, or something else: any write that can have been the last before it will do.
     overwritten = max((each.call for each in writes.values() if each.ret is not None and each.ret < operation.call), default=float("-inf"))
     return {
-        place
-        for place, each in writes.items()
+        position
+        for position, each in writes.items()
         if (each.ret is None or each.ret >= overwritten)
         and (operation.ret is None or each.call <= operation.ret)
         and (not is_exact or _leaves(each) is None)

@@ -29,7 +29,7 @@ ETCD_PORT = 2379
 class Site:
     """`members` and `servers` are by machine; `balanced` is the API where the nodes reach it."""
 
-    place: layout.Layout
+    cluster_dir: layout.Layout
     members: dict[str, Access]
     servers: dict[str, kubeconfig.ClientConfig]
     balanced: kubeconfig.ClientConfig
@@ -42,18 +42,23 @@ class Site:
 
     def machines(self) -> dict[str, tuple[str, int]]:
         """State and PID 1 of those that have power. Raises ControlError."""
-        with client.Control(self.place) as control:
+        with client.Control(self.cluster_dir) as control:
             return {each["name"]: (each["state"], each["pid"]) for each in control.status()["machines"] if each["pid"]}
 
+    @property
+    def place(self) -> layout.Layout:
+        """The former name of `cluster_dir`."""
+        return self.cluster_dir
 
-def of(place: layout.Layout) -> Site:
+
+def of(cluster_dir: layout.Layout) -> Site:
     """etcd is asked with an API server's own certificate."""
-    cluster = place.load()
+    cluster = cluster_dir.load()
     try:
-        admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(place, cluster)))
+        admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except kubeconfig.KubeconfigError as error:
         raise CommandError(str(error)) from None
-    commands = {each: manifests.commands(machine_files.read(place.machine_root(each.name)), {}) for each in cluster.servers}
+    commands = {each: manifests.commands(machine_files.read(cluster_dir.machine_root(each.name)), {}) for each in cluster.servers}
     flags = {
         machine: dict(re.findall(r"--([\w-]+)[= ](\S+)", " ".join(found["kube-apiserver"])))
         for machine, found in commands.items()
@@ -63,12 +68,14 @@ def of(place: layout.Layout) -> Site:
     if not flags:
         raise CommandError(f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it')
     first, told = next(iter(flags.items()))
-    files = [str(place.machine_root(first.name)) + told[name] if name in told else "" for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
+    files = [
+        str(cluster_dir.machine_root(first.name)) + told[name] if name in told else "" for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
+    ]
     scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
     servers = list(flags) if cluster.by_hand else cluster.servers
     members = cluster.etcd_members if cluster.external_etcd else servers
     return Site(
-        place,
+        cluster_dir,
         {each.name: Access((f"{scheme}://{each.address}:{ETCD_PORT}",), *files) for each in members},
         {each.name: replace(admin, server=f"https://{each.address}:{spec.API_PORT}") for each in servers},
         replace(admin, server=f"https://{cluster.endpoint}"),
@@ -102,12 +109,12 @@ Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]  # gets th
 
 
 @contextlib.contextmanager
-def at_switch(place: layout.Layout, work: Work) -> Iterator[Errand]:
+def at_switch(cluster_dir: layout.Layout, work: Work) -> Iterator[Errand]:
     """`work` runs until it ends or the block is left, and is asked to end also when this process dies. Raises CommandError with its failure."""
-    with client.Control(place) as control:
+    with client.Control(cluster_dir) as control:
         gateway = get_in(control.status(), "gateway", "pid")
     if not gateway:
-        raise CommandError(f'the gateway of cluster "{place.root.name}" is not running')
+        raise CommandError(f'the gateway of cluster "{cluster_dir.root.name}" is not running')
     ours, theirs = socket.socketpair()
     child = os.fork()
     if child == 0:

@@ -108,7 +108,7 @@ class Survey:
         return rest.Client(self._site.balanced, AGENT, timeout_s=LOOK_TIMEOUT_S)
 
     def _running(self) -> list[running.Running]:
-        return processes.running(self._site.place, {name: pid for name, (_, pid) in self._site.machines().items()})
+        return processes.running(self._site.cluster_dir, {name: pid for name, (_, pid) in self._site.machines().items()})
 
 
 async def _on_all(inits: Mapping[str, int]) -> AsyncIterator[tuple[str, on_machines.Done]]:

@@ -93,10 +93,10 @@ def _first(violations: Iterable[Violation]) -> list[Violation]:
 
 def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violation]:
     by_key: dict[str, list[Operation]] = {}
-    for place, call in enumerate(calls):
+    for position, call in enumerate(calls):
         if call.kind in WRITES or (call.kind == "get" and call.ret is not None):
             result = None if call.ret is None else call.result
-            by_key.setdefault(call.key, []).append(Operation(place, call.key, call.kind, call.argument, result, call.call, call.ret))
+            by_key.setdefault(call.key, []).append(Operation(position, call.key, call.kind, call.argument, result, call.call, call.ret))
     for key, operations in by_key.items():
         try:
             refused = linearizability.refusal(operations)
@@ -180,25 +180,25 @@ def _watch(watch: str, record: Record, watched: Sequence[Opened | Shown | Overdu
             around = _around(lines, broken.revision)
             what = f"{broken.promise} of watch {watch}: " + broken.how.replace("b'", "'")
             yield Violation(around[-1].time, what, _lines(replay.writes.get(broken.revision), *around))
-    for place, line in enumerate(lines):
+    for position, line in enumerate(lines):
         if isinstance(line, Overdue):
             what = f"watch {watch} is silent about revision {line.revision}, which its server has"
-            yield Violation(line.time, what, _lines(replay.writes.get(line.revision), *_with_opening(lines, [place - 1]), line))
+            yield Violation(line.time, what, _lines(replay.writes.get(line.revision), *_with_opening(lines, [position - 1]), line))
 
 
 def _around(lines: Sequence[Opened | Shown | Overdue], revision: int) -> list[Opened | Shown | Overdue]:
     """The messages with that revision, or else where it belongs; each with its neighbour."""
-    shown = {place: [event[0] for event in line.events] or [line.revision] for place, line in enumerate(lines) if isinstance(line, Shown)}
-    places = [place for place, revisions in shown.items() if revision in revisions][:3]
-    places = places or [next((place for place, revisions in shown.items() if max(revisions) > revision), max(shown))]
-    before = [place for place in shown if place < places[0]][-1:]
-    backwards = [place for place, revisions in shown.items() if place > places[0] and max(revisions) < revision][:1]
-    return _with_opening(lines, sorted({*before, *places, *backwards}))
+    shown = {position: [event[0] for event in line.events] or [line.revision] for position, line in enumerate(lines) if isinstance(line, Shown)}
+    positions = [position for position, revisions in shown.items() if revision in revisions][:3]
+    positions = positions or [next((position for position, revisions in shown.items() if max(revisions) > revision), max(shown))]
+    before = [position for position in shown if position < positions[0]][-1:]
+    backwards = [position for position, revisions in shown.items() if position > positions[0] and max(revisions) < revision][:1]
+    return _with_opening(lines, sorted({*before, *positions, *backwards}))
 
 
-def _with_opening(lines: Sequence[Opened | Shown | Overdue], places: Sequence[int]) -> list[Opened | Shown | Overdue]:
-    openings = {max(at for at in range(place + 1) if isinstance(lines[at], Opened)) for place in places}
-    return [lines[place] for place in sorted({*places, *openings})]
+def _with_opening(lines: Sequence[Opened | Shown | Overdue], positions: Sequence[int]) -> list[Opened | Shown | Overdue]:
+    openings = {max(at for at in range(position + 1) if isinstance(lines[at], Opened)) for position in positions}
+    return [lines[position] for position in sorted({*positions, *openings})]
 
 
 # Lines

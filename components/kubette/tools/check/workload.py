@@ -111,8 +111,8 @@ class Workload:
             return "delete", self._old.pop()
         self._generation = next(self._turns) // (REGISTERS * CALLS_PER_REGISTER)
         (kind,) = self._rng.choices(tuple(MIX), tuple(MIX.values()))
-        place = self._rng.randrange(REGISTERS)
-        return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{place}" + "/" * (self._store == ETCD and place == 0)
+        position = self._rng.randrange(REGISTERS)
+        return kind, "" if kind in ("list", "peek") else f"r{self._generation}-{position}" + "/" * (self._store == ETCD and position == 0)
 
     async def _call(self, server: Server, client: str, kind: str, key: str) -> Answer:
         expected = self._seen.get(key, Version())
@@ -141,18 +141,18 @@ class Workload:
     async def _follow(self, watch: _Watch) -> None:
         """When a connection ends it goes on at the next server, where it was. If none has that revision any more, a new watch begins at the present."""
         count = len(self._servers)
-        place = watch.home or 0
+        position = watch.home or 0
         is_refused = False
         fruitless = 0
         watch.name = str(next(self._watch_names))
         while True:
             start = watch.start
-            stay_s = self._rng.uniform(*HOP_S) if watch.home is None else STAY_S if place == watch.home else AWAY_S
+            stay_s = self._rng.uniform(*HOP_S) if watch.home is None else STAY_S if position == watch.home else AWAY_S
             try:
                 async with asyncio.timeout(stay_s) as watch.stay:
-                    await self._connection(watch, self._servers[place])
+                    await self._connection(watch, self._servers[position])
             except TimeoutError:
-                place = self._rng.randrange(count) if watch.home is None else watch.home
+                position = self._rng.randrange(count) if watch.home is None else watch.home
                 continue
             except Expired:
                 is_refused = True
@@ -164,7 +164,7 @@ class Workload:
             if is_refused and fruitless > count and self._newest >= watch.start:
                 watch.name, watch.start, is_refused = str(next(self._watch_names)), self._newest + 1, False
                 self._news.set()
-            place = (place + 1) % count
+            position = (position + 1) % count
             await asyncio.sleep(RETRY_S)
 
     async def _connection(self, watch: _Watch, server: Server) -> None:

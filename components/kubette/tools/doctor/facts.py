@@ -41,7 +41,7 @@ class Certificate:
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """A file of the static pods' folder, as the kubelet reads it."""
+    """A file of the static pods' directory, as the kubelet reads it."""
 
     path: str
     document: Object | None = None

@@ -46,12 +46,12 @@ LISTED: tuple[Resource, ...] = (
 )
 
 
-def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
+def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     """Everything about a cluster, in a second or two."""
     states: dict[str, dict[str, Any]] = {}
     surroundings: dict[str, Any] = {}
-    if place.is_running():
-        with client.Control(place) as control:
+    if cluster_dir.is_running():
+        with client.Control(cluster_dir) as control:
             status = control.status()
         states = {each["name"]: each for each in status["machines"]}
         surroundings = status.get("gateway") or {}
@@ -61,9 +61,9 @@ def gather(place: layout.Layout, cluster: spec.Cluster) -> Facts:
         wanted,
         SCRIPT_TIMEOUT_S,
     )
-    objects, version, error = _api(place, cluster) if states else (None, "", "the cluster is stopped")
-    machines = tuple(_machine(place.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
-    return Facts(clocks.now(place), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
+    objects, version, error = _api(cluster_dir, cluster) if states else (None, "", "the cluster is stopped")
+    machines = tuple(_machine(cluster_dir.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
+    return Facts(clocks.now(cluster_dir), cluster.style, version, cluster.endpoint, bool(states), machines, objects, error, surroundings)
 
 
 def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None) -> Machine:
@@ -91,7 +91,7 @@ def _machine(root: Path, machine: spec.Machine, state: Mapping[str, Any] | None,
 
 
 def _folders(root: Path) -> dict[str, File]:
-    """Folders whose owner, mode or absence matters; `text` lists what is in them."""
+    """Directories whose owner, mode or absence matters; `text` lists what is in them."""
     found = {}
     for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
         try:
@@ -102,14 +102,14 @@ def _folders(root: Path) -> dict[str, File]:
     return found
 
 
-def _api(place: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
+def _api(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
     """The lists, the API server's version, and what was refused, or why there is no answer."""
     try:
-        return asyncio.run(_ask(admin_kubeconfig.of_cluster(place, cluster)))
+        return asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, CommandError) as error:
         return None, "", str(error)
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:
-        return None, "", f"cannot use {place.kubeconfig.name}: {error}"
+        return None, "", f"cannot use {cluster_dir.kubeconfig.name}: {error}"
 
 
 async def _ask(path: Path) -> tuple[dict[str, list[Object]], str, str]:

@@ -8,7 +8,7 @@ import signal
 import tempfile
 from pathlib import Path
 
-from kubette.machines import cgroups, controllers, layout, namespaces, network
+from kubette.machines import cgroup_controllers, cgroups, layout, namespaces, network
 from kubette.stdx import id_maps, nftables
 from kubette.tools.chaos import ptrace
 
@@ -38,9 +38,9 @@ def resource_limits() -> str:
     if group is None:
         return "this user cannot make a cgroup"
     try:
-        if controllers.hierarchies():
-            return "" if controllers.wanted(for_runc=False) else "only root can use the controllers of cgroup v1"
-        missing = [name for name in controllers.NEEDED if name not in controllers.handed_down(group)]
+        if cgroup_controllers.hierarchies():
+            return "" if cgroup_controllers.wanted(for_runc=False) else "only root can use the controllers of cgroup v1"
+        missing = [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.handed_down(group)]
         return f"these cgroup controllers are not delegated: {', '.join(missing)}" if missing else ""
     finally:
         cgroups.remove(group)

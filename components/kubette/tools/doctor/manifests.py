@@ -25,7 +25,7 @@ def _pod_schema() -> "schema.Schema":
 
 
 def parse(path: str, text: str) -> Manifest:
-    """One file of the static pods' folder, its fields unchecked."""
+    """One file of the static pods' directory, its fields unchecked."""
     try:
         document = go_yaml.load(text)
     except go_yaml.YamlError as error:
@@ -38,7 +38,7 @@ def parse(path: str, text: str) -> Manifest:
 
 
 def read(path: str, text: str) -> Manifest:
-    """One file of the static pods' folder."""
+    """One file of the static pods' directory."""
     from kubette.apimachinery import validation
 
     found = parse(path, text)

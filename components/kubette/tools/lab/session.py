@@ -1,4 +1,4 @@
-"""A learner at work on one cluster: which exercise is under way, and the door to the shell on which its commands are typed.
+"""A learner at work on one cluster: which exercise is under way, and the connection to the shell on which its commands are typed.
 
 The state is `lab.json` beside the cluster's other files; there is one exercise at a time.
 """
@@ -24,13 +24,13 @@ PAUSE_S = 0.5
 
 
 class Session:
-    def __init__(self, place: layout.Layout) -> None:
-        self._place = place
-        self.cluster: spec.Cluster = place.load()
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster_dir = cluster_dir
+        self.cluster: spec.Cluster = cluster_dir.load()
 
     @property
     def _file(self) -> Path:
-        return self._place.root / "lab.json"
+        return self._cluster_dir.root / "lab.json"
 
     def state(self) -> dict[str, Any]:
         """`active` (a name, or empty) and `hints` (how many were given)."""
@@ -68,7 +68,7 @@ class Session:
         for step in exercise.steps(which, self.cluster.style):
             machine = self.machine(step.at)
             if step.shell == REBOOT:
-                with client.Control(self._place) as control:
+                with client.Control(self._cluster_dir) as control:
                     control.call("RebootMachine", name=machine, timeout=power.STOP_TIMEOUT_S)
                 continue
             done = self.type(step.at, transcript.script(step.shell, "" if which == "solve" else helpers(), is_strict))

@@ -10,16 +10,16 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.snapshots import plan, shell
 
 
-def folder(place: layout.Layout) -> Path:
+def folder(cluster_dir: layout.Layout) -> Path:
     """Where backups without a name are."""
-    return place.root / "backups"
+    return cluster_dir.root / "backups"
 
 
-def save(place: layout.Layout, file: str | None, progress: Progress) -> str:
+def save(cluster_dir: layout.Layout, file: str | None, progress: Progress) -> str:
     """Save a snapshot to `file`, or among the cluster's files. Return a line that describes it."""
-    machines = shell.Machines(place)
+    machines = shell.Machines(cluster_dir)
     identity = f"backup-{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}"
-    target = Path(file).absolute() if file is not None else folder(place) / f"{identity.split('-')[1]}.db"
+    target = Path(file).absolute() if file is not None else folder(cluster_dir) / f"{identity.split('-')[1]}.db"
     if target.is_dir():
         raise CommandError(f"cannot save a snapshot as {target}: it is a folder")
     if file is None:

@@ -1,4 +1,4 @@
-"""Pure: a member of etcd: its folder, its addresses, its certificates, and the calls that ask it."""
+"""Pure: a member of etcd: its directory, its addresses, its certificates, and the calls that ask it."""
 
 from dataclasses import dataclass
 

@@ -1,7 +1,7 @@
 """Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their answers mean.
 
 A restore is a row of steps, one after the other, each on all its machines at once. Every script may be carried out again: whoever is interrupted goes on with the step that
-was not finished. No member may start with the new data while one still runs with the old, so all are stopped before the folders are changed; and API servers are
+was not finished. No member may start with the new data while one still runs with the old, so all are stopped before the directories are changed; and API servers are
 stopped all that time, for they remember what they have seen.
 """
 

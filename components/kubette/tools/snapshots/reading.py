@@ -46,7 +46,7 @@ def flags_of(command: Sequence[str]) -> dict[str, str]:
 
 
 def _on_machine(pod: Any, inside: str) -> str:
-    """A folder of a pod's first container as a folder of its machine."""
+    """A directory of a pod's first container as a directory of its machine."""
     spec = (pod or {}).get("spec") or {}
     paths = {volume.get("name"): get_in(volume, "hostPath", "path", default="") for volume in spec.get("volumes") or []}
     for mount in (spec.get("containers") or [{}])[0].get("volumeMounts") or []:

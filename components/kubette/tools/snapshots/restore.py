@@ -38,15 +38,15 @@ class Request:
     confirm: Callable[[], bool]
 
 
-def run(place: layout.Layout, request: Request, progress: Progress) -> bool:
+def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> bool:
     """Begin a restore or finish the one under way. Return false if it was not confirmed."""
-    machines = shell.Machines(place)
+    machines = shell.Machines(cluster_dir)
     members = machines.members()
     if reason := plan.refusal(members, machines.states):
         raise CommandError(reason)
-    journal = _under_way(place)
+    journal = _under_way(cluster_dir)
     if journal is None:
-        journal = _begin(place, machines, members, request, progress)
+        journal = _begin(cluster_dir, machines, members, request, progress)
         if journal is None:
             return request.dry_run
     elif request.file is not None and str(Path(request.file).absolute()) != journal.snapshot:
@@ -56,40 +56,40 @@ def run(place: layout.Layout, request: Request, progress: Progress) -> bool:
         if request.dry_run:
             _say_steps([step for step in _steps(machines, members, journal) if step.name not in journal.done])
             return True
-    _carry_out(place, machines, members, journal, progress)
+    _carry_out(cluster_dir, machines, members, journal, progress)
     return True
 
 
-def _file(place: layout.Layout) -> Path:
-    return place.root / "restore.json"
+def _file(cluster_dir: layout.Layout) -> Path:
+    return cluster_dir.root / "restore.json"
 
 
-def _under_way(place: layout.Layout) -> Journal | None:
+def _under_way(cluster_dir: layout.Layout) -> Journal | None:
     try:
-        return Journal(**json.loads(_file(place).read_text()))
+        return Journal(**json.loads(_file(cluster_dir).read_text()))
     except FileNotFoundError:
         return None
 
 
-def _save(place: layout.Layout, journal: Journal) -> None:
-    files.write_atomic(_file(place), json.dumps(asdict(journal)) + "\n", durable=True)
+def _save(cluster_dir: layout.Layout, journal: Journal) -> None:
+    files.write_atomic(_file(cluster_dir), json.dumps(asdict(journal)) + "\n", durable=True)
 
 
-def _snapshot(place: layout.Layout, file: str | None) -> Path:
+def _snapshot(cluster_dir: layout.Layout, file: str | None) -> Path:
     if file is not None:
         chosen = Path(file).absolute()
         if not chosen.is_file():
             raise CommandError(f"cannot restore {chosen}: {'it is no file' if chosen.exists() else 'no such file'}")
         return chosen
-    kept = sorted(backup.folder(place).glob("*.db"), key=lambda path: path.stat().st_mtime)
+    kept = sorted(backup.folder(cluster_dir).glob("*.db"), key=lambda path: path.stat().st_mtime)
     if not kept:
         raise CommandError("there is no backup; kubette backup makes one, or name a file: kubette restore FILE")
     return kept[-1]
 
 
-def _begin(place: layout.Layout, machines: shell.Machines, members: list[Member], request: Request, progress: Progress) -> Journal | None:
+def _begin(cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], request: Request, progress: Progress) -> Journal | None:
     """Look at the snapshot and at what there is now, say so, ask. None when it is not to be done."""
-    snapshot = _snapshot(place, request.file)
+    snapshot = _snapshot(cluster_dir, request.file)
     journal = Journal(f"{SYSTEM_CLOCK.wall():.0f}-{os.getpid()}", str(snapshot), 0)
     work = plan.folder(journal.identity)
     first = members[0]
@@ -113,7 +113,7 @@ def _begin(place: layout.Layout, machines: shell.Machines, members: list[Member]
         if not goes_on:
             print("aborted: nothing was changed")
             return None
-        _save(place, journal)
+        _save(cluster_dir, journal)
         return journal
     except OSError as error:
         raise CommandError(f"cannot bring {snapshot} to the machines: {error.strerror or error}") from error
@@ -143,7 +143,7 @@ def _say_steps(steps: list[plan.Step]) -> None:
     print("What would be done:", *(f"  {step.title} ({', '.join(step.scripts)})" for step in steps), sep="\n")
 
 
-def _carry_out(place: layout.Layout, machines: shell.Machines, members: list[Member], journal: Journal, progress: Progress) -> None:
+def _carry_out(cluster_dir: layout.Layout, machines: shell.Machines, members: list[Member], journal: Journal, progress: Progress) -> None:
     for step in _steps(machines, members, journal):
         if step.name in journal.done:
             continue
@@ -153,8 +153,8 @@ def _carry_out(place: layout.Layout, machines: shell.Machines, members: list[Mem
         except CommandError as error:
             raise CommandError(f"cannot finish the restore, {step.title.lower()}: {error}\nkubette restore goes on from here") from error
         journal.done.append(step.name)
-        _save(place, journal)
-    _file(place).unlink()
+        _save(cluster_dir, journal)
+    _file(cluster_dir).unlink()
     machines.clean([member.machine for member in members], plan.folder(journal.identity))
     kept = ", ".join(f"{member.machine}:{plan.old(member, journal.identity)}" for member in members)
     print(f"Restored {journal.keys} keys of {journal.snapshot}. The data from before are in {kept}.")

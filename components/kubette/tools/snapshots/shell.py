@@ -25,10 +25,10 @@ TAIL_LINES = 20
 class Machines:
     """The machines of a running cluster."""
 
-    def __init__(self, place: layout.Layout) -> None:
-        self._place = place
-        self.cluster: spec.Cluster = place.load()
-        with client.Control(place) as control:
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster_dir = cluster_dir
+        self.cluster: spec.Cluster = cluster_dir.load()
+        with client.Control(cluster_dir) as control:
             status = control.status()["machines"]
         self.states: dict[str, str] = {each["name"]: each["state"] for each in status}
         self._pids = {each["name"]: each["pid"] for each in status}
@@ -37,7 +37,7 @@ class Machines:
         """etcd's members, as their machines' files describe them. Raises CommandError."""
         found = []
         for machine in self.cluster.etcd_members:
-            read = machine_files.read(self._place.machine_root(machine.name))
+            read = machine_files.read(self._cluster_dir.machine_root(machine.name))
             try:
                 found.append(reading.read(machine.name, read))
             except CommandError:
@@ -65,7 +65,7 @@ class Machines:
 
     def path(self, machine: str, inside: str) -> Path:
         """A file of a machine as the host sees it."""
-        return self._place.machine_root(machine) / inside.lstrip("/")
+        return self._cluster_dir.machine_root(machine) / inside.lstrip("/")
 
     def read(self, machine: str, work: str, name: str) -> str:
         return (self.path(machine, work) / name).read_text()

@@ -44,18 +44,18 @@ def parse_target(text: str) -> tuple[str, str]:
     return kind, name
 
 
-def records(place: layout.Layout, cluster: spec.Cluster, kind: str, namespace: str, name: str) -> story.Records:
+def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namespace: str, name: str) -> story.Records:
     """Raises CommandError when the API cannot be asked or has no such object."""
     try:
-        pod, owners, events = asyncio.run(_ask(admin_kubeconfig.of_cluster(place, cluster), kind, namespace, name))
+        pod, owners, events = asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster), kind, namespace, name))
     except status.ApiError as error:
         raise CommandError(str(error)) from None
     except rest.FAILURES as error:
         raise CommandError(f"cannot ask the API server: {error or type(error).__name__}") from error
     objects = [pod, *owners]
-    audit, begins, trouble = _audit(place, cluster, [meta.name(one) for one in objects])
+    audit, begins, trouble = _audit(cluster_dir, cluster, [meta.name(one) for one in objects])
     keys = {story.etcd_key(one) for one in objects}
-    writes = next((found for m in cluster.etcd_members if (found := etcd_log.writes(_wal(place, cluster, m), keys))), [])
+    writes = next((found for m in cluster.etcd_members if (found := etcd_log.writes(_wal(cluster_dir, cluster, m), keys))), [])
     return story.Records(pod, tuple(owners), tuple(events), tuple(audit), tuple(writes), begins, trouble)
 
 
@@ -100,9 +100,9 @@ async def _owned(api: rest.Client, resource: Resource, namespace: str, owners: s
     return [one for one in listed if (reference := meta.controller_of(one)) is not None and reference["uid"] in owners]
 
 
-def _file(place: layout.Layout, machine: spec.Machine, style: str, component: str) -> Path:
+def _file(cluster_dir: layout.Layout, machine: spec.Machine, style: str, component: str) -> Path:
     """Where the flags of a component stand."""
-    return place.machine_root(machine.name) / _FILES[style].format(component)
+    return cluster_dir.machine_root(machine.name) / _FILES[style].format(component)
 
 
 def _flag(file: Path, flag: str) -> str:
@@ -114,27 +114,27 @@ def _flag(file: Path, flag: str) -> str:
     return found[1] if found else ""
 
 
-def audit_log(place: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
+def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
     """The file of a control plane that its API server writes the audit to, and why it does not."""
-    path, policy = (_flag(_file(place, machine, cluster.style, "kube-apiserver"), flag) for flag in ("audit-log-path", "audit-policy-file"))
+    path, policy = (_flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag) for flag in ("audit-log-path", "audit-policy-file"))
     if path and policy and path != "-":
         return path, ""
     return "", f"the API server on {machine.name} runs without {'a file as --audit-log-path' if policy else '--audit-policy-file'}"
 
 
-def _audit(place: layout.Layout, cluster: spec.Cluster, names: list[str]) -> tuple[list[Object], float | None, str]:
+def _audit(cluster_dir: layout.Layout, cluster: spec.Cluster, names: list[str]) -> tuple[list[Object], float | None, str]:
     """The records that may be about these names, the time of the oldest record of all, and why there is none."""
     wanted = [f'"name":"{name}"'.encode() for name in names]
     found: list[Object] = []
     begins: list[float] = []
     troubles = []
     for machine in cluster.control_planes:
-        path, trouble = audit_log(place, cluster, machine)
+        path, trouble = audit_log(cluster_dir, cluster, machine)
         if trouble:
             troubles.append(trouble)
             continue
         try:
-            files = _log_files(place.machine_root(machine.name) / path.lstrip("/"))
+            files = _log_files(cluster_dir.machine_root(machine.name) / path.lstrip("/"))
             for number, file in enumerate(files):
                 for place_in_file, line in enumerate(_lines(file)):
                     if number == place_in_file == 0:
@@ -163,17 +163,17 @@ def _parsed(line: bytes) -> list[Object]:
         return []
 
 
-def _wal(place: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> Path:
+def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> Path:
     """The member's log: where its manifest mounts its data from, or its unit says."""
-    file = _file(place, machine, "systemd" if cluster.external_etcd else cluster.style, "etcd")
+    file = _file(cluster_dir, machine, "systemd" if cluster.external_etcd else cluster.style, "etcd")
     directory = _flag(file, "data-dir") or "/var/lib/etcd"
     if file.suffix == ".yaml":
         directory = _mounted_from(file, directory)
-    return place.machine_root(machine.name) / directory.lstrip("/") / "member" / "wal"
+    return cluster_dir.machine_root(machine.name) / directory.lstrip("/") / "member" / "wal"
 
 
 def _mounted_from(manifest: Path, directory: str) -> str:
-    """The machine's folder that a static pod sees as `directory`."""
+    """The machine's directory that a static pod sees as `directory`."""
     try:
         spec_of_pod = go_yaml.load(manifest.read_bytes())["spec"]
         volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec_of_pod["volumes"]}

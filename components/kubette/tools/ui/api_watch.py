@@ -29,8 +29,8 @@ _DISTURBING = ("fault/", "machine/", "api/")
 class ApiWatch:
     """`api` is the client while there is a kubeconfig; `taps` are given every event's object."""
 
-    def __init__(self, place: layout.Layout, world: World) -> None:
-        self._place = place
+    def __init__(self, cluster_dir: layout.Layout, world: World) -> None:
+        self._cluster_dir = cluster_dir
         self._world = world
         self.api: rest.Client | None = None
         self.taps: list[Callable[[Resource, Object], None]] = []
@@ -40,7 +40,7 @@ class ApiWatch:
     async def run(self) -> None:
         while True:
             try:
-                path = admin_kubeconfig.of_cluster(self._place, self._place.load())
+                path = admin_kubeconfig.of_cluster(self._cluster_dir, self._cluster_dir.load())
                 await self._follow(kubeconfig.from_file(str(path)), path.read_bytes())
             except (CommandError, spec.SpecError, kubeconfig.KubeconfigError, OSError) as error:
                 self._say(str(error))
@@ -61,7 +61,7 @@ class ApiWatch:
                 for resource in (*SHOWN, *ON_THE_WAY):
                     namespace = "kube-system" if resource is resources.LEASES else ""
                     scope.start(self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps), namespace)))
-                while self._place.kubeconfig.read_bytes() == text:
+                while self._cluster_dir.kubeconfig.read_bytes() == text:
                     self._say(await _trouble(api))
                     await asyncio.sleep(ASK_EVERY_S)
             finally:

@@ -37,7 +37,7 @@ class _Unsaid:
     def write(self, *_: object, **__: object) -> None: ...
 
 
-def run(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, port: int, opens: bool) -> int:
+def run(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, port: int, opens: bool) -> int:
     try:
         listener = socket.create_server(("127.0.0.1", port))
     except OSError as error:
@@ -47,18 +47,18 @@ def run(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, po
     url = f"http://127.0.0.1:{listener.getsockname()[1]}/{token}/"
     has_desktop = any(os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"))
     with listener, _opened(url) if opens and has_desktop else contextlib.nullcontext():
-        asyncio.run(_serve(place, cluster, sockets, listener, token, url))
+        asyncio.run(_serve(cluster_dir, cluster, sockets, listener, token, url))
     return 0
 
 
-async def _serve(place: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
+async def _serve(cluster_dir: layout.Layout, cluster: spec.Cluster, sockets: MachineSockets, listener: socket.socket, token: str, url: str) -> None:
     world = World(SYSTEM_CLOCK.wall())
-    api = ApiWatch(place, world)
-    machines = MachineWatch(place, cluster, world)
+    api = ApiWatch(cluster_dir, world)
+    machines = MachineWatch(cluster_dir, cluster, world)
     ports = MachinePorts(sockets, lambda: machines.pids)
-    etcd = EtcdWatch(place, cluster, world, ports)
-    recorder = Recorder(place, cluster, world, (api, machines, etcd), ports)
-    server = Server(place, cluster, world, api, recorder, token, dict(os.environ))
+    etcd = EtcdWatch(cluster_dir, cluster, world, ports)
+    recorder = Recorder(cluster_dir, cluster, world, (api, machines, etcd), ports)
+    server = Server(cluster_dir, cluster, world, api, recorder, token, dict(os.environ))
     runner = web.AppRunner(server.application(), access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
     ended = asyncio.Event()
     for which in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):

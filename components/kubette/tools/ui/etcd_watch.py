@@ -23,8 +23,8 @@ _API_SERVERS_PAIR = "etc/kubernetes/pki/apiserver-etcd-client"
 
 
 class EtcdWatch:
-    def __init__(self, place: layout.Layout, cluster: spec.Cluster, world: World, ports: MachinePorts) -> None:
-        self._place = place
+    def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, world: World, ports: MachinePorts) -> None:
+        self._cluster_dir = cluster_dir
         self._cluster = cluster
         self._world = world
         self._ports = ports
@@ -72,8 +72,8 @@ class EtcdWatch:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-        pairs: list[Path] = [self._place.machine_root(name) / pair for pair in _OWN_PAIRS]
-        for pair in (*pairs, self._place.machine_root(self._cluster.control_planes[0].name) / _API_SERVERS_PAIR):
+        pairs: list[Path] = [self._cluster_dir.machine_root(name) / pair for pair in _OWN_PAIRS]
+        for pair in (*pairs, self._cluster_dir.machine_root(self._cluster.control_planes[0].name) / _API_SERVERS_PAIR):
             with contextlib.suppress(OSError):
                 context.load_cert_chain(f"{pair}.crt", f"{pair}.key", password="")
                 break

@@ -59,7 +59,7 @@ def _serve(channel: socket.socket) -> None:
 
 
 def _socket_of(pid: int) -> int:
-    # Not `enter.join`: in the control group of a paused machine this would be paused too.
+    # Not `enter.join`: in the cgroup of a paused machine this would be paused too.
     user, network = (os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY) for kind in ("user", "net"))
     if os.fstat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
         namespaces.setns(user, namespaces.CLONE_NEWUSER)

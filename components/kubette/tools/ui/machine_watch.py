@@ -24,8 +24,8 @@ _OF_THE_SYSTEM = "cri:/var/log/pods/kube-system_"
 class MachineWatch:
     """`pids` are those of the machines' PID 1; `taps` are given the machine's name and every unit that changes."""
 
-    def __init__(self, place: layout.Layout, cluster: spec.Cluster, world: World) -> None:
-        self._place = place
+    def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, world: World) -> None:
+        self._cluster_dir = cluster_dir
         self._cluster = cluster
         self._world = world
         self.pids: dict[str, int] = {}
@@ -58,7 +58,7 @@ class MachineWatch:
     def _ask(self) -> tuple[list[Thing], list[Thing]]:
         """The machines, and the faults in force."""
         try:
-            with client.Control(self._place) as control:
+            with client.Control(self._cluster_dir) as control:
                 status = control.status()
             return status["machines"], self._in_force(status["pid"])
         except (client.ControlError, OSError):
@@ -66,11 +66,14 @@ class MachineWatch:
             return [{"name": each.name, "role": each.role, "address": each.address, **stopped} for each in self._cluster.machines], []
 
     def _in_force(self, supervisor: int) -> list[Thing]:
-        path = fault_journal.path(self._place)
+        path = fault_journal.path(self._cluster_dir)
         version = supervisor, path.stat().st_size if path.exists() else 0
         if version != self._faults[0]:
             fields = ("id", "fault", "machines", "peers", "component", "command", "proof")
-            self._faults = version, [{"kind": "fault", **{name: each.get(name) for name in fields}} for each in fault_journal.in_force(self._place)]
+            self._faults = (
+                version,
+                [{"kind": "fault", **{name: each.get(name) for name in fields}} for each in fault_journal.in_force(self._cluster_dir)],
+            )
         return self._faults[1]
 
     def _lose_power(self, machine: str, now: float) -> None:

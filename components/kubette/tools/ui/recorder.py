@@ -40,13 +40,13 @@ class Recorder:
 
     def __init__(
         self,
-        place: layout.Layout,
+        cluster_dir: layout.Layout,
         cluster: spec.Cluster,
         world: World,
         watches: tuple[ApiWatch, MachineWatch, EtcdWatch],
         ports: MachinePorts,
     ) -> None:
-        self._place = place
+        self._cluster_dir = cluster_dir
         self._cluster = cluster
         self._world = world
         self._ports = ports
@@ -76,7 +76,7 @@ class Recorder:
     async def _record(self) -> None:
         records = journey.Records()
         with contextlib.suppress(CommandError, spec.SpecError):  # `kubette clock` says what is wrong with a setting
-            clock = Clock(self._place)
+            clock = Clock(self._cluster_dir)
             records.clocks = {name: clock.setting(name) for name in ("", *clock.machines)}
 
         def saw(resource: Resource, obj: Object) -> None:
@@ -98,8 +98,8 @@ class Recorder:
             self._show(recording=False)
 
     async def _collect(self, records: journey.Records) -> None:
-        paths = {machine.name: gather.audit_log(self._place, self._cluster, machine) for machine in self._cluster.control_planes}
-        logs = {name: _Tail(self._place.machine_root(name) / path.lstrip("/")) for name, (path, _) in paths.items() if path}
+        paths = {machine.name: gather.audit_log(self._cluster_dir, self._cluster, machine) for machine in self._cluster.control_planes}
+        logs = {name: _Tail(self._cluster_dir.machine_root(name) / path.lstrip("/")) for name, (path, _) in paths.items() if path}
         members = [machine.name for machine in self._cluster.etcd_members]
         # The first question makes a member take notes; what it has from before is not of this recording.
         before = await asyncio.gather(*(self._etcd.entries(name, 0) for name in members))

@@ -34,16 +34,23 @@ class Server:
     """`environment` is the user's: it says where their kubectl leads."""
 
     def __init__(
-        self, place: layout.Layout, cluster: spec.Cluster, world: World, api: ApiWatch, recorder: Recorder, token: str, environment: dict[str, str]
+        self,
+        cluster_dir: layout.Layout,
+        cluster: spec.Cluster,
+        world: World,
+        api: ApiWatch,
+        recorder: Recorder,
+        token: str,
+        environment: dict[str, str],
     ) -> None:
-        self._place = place
+        self._cluster_dir = cluster_dir
         self._cluster = cluster
         self._world = world
         self._api = api
         self._recorder = recorder
         self._token = token
         self._environment = environment
-        self._runner = Runner(place.kubeconfig, self._lines)
+        self._runner = Runner(cluster_dir.kubeconfig, self._lines)
         self._files = {path.relative_to(PAGE).as_posix(): path for path in PAGE.rglob("*") if path.suffix in _TYPES}
         self._sockets: set[web.WebSocketResponse] = set()
         self._pages = 0
@@ -127,7 +134,7 @@ class Server:
         return page
 
     async def _why(self, request: web.Request) -> web.Response:
-        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._place).now()))
+        return web.json_response(await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._cluster_dir).now()))
 
     async def _schema(self, request: web.Request) -> web.Response:
         version = request.match_info["version"]
@@ -142,7 +149,7 @@ class Server:
         return web.json_response(source_lines.find(request.match_info["name"]))
 
     async def _lab(self, request: web.Request) -> web.Response:
-        learner = session.Session(self._place)
+        learner = session.Session(self._cluster_dir)
         exercises: list[dict[str, Any]] = [
             {"name": name, "title": each.title, "task": each.task, "hints": len(each.hints), "refusal": learner.refusal(each)}
             for name, each in library.load().items()

@@ -52,7 +52,7 @@ def conditions(*types: str) -> dict[str, Any]:
 
 
 def leaf(key: Any = None) -> str:
-    """A certificate, of no authority, for this key or that of the smallest request."""
+    """A certificate, of no CA, for this key or that of the smallest request."""
     key = key or x509.load_der_x509_csr(base64.b64decode(OF["PodCertificateRequest"].obj["spec"]["stubPKCS10Request"])).public_key()
     name = x509.Name.from_rfc4514_string("CN=a")
     builder = x509.CertificateBuilder(name, name, key, 1).not_valid_before(datetime.fromisoformat(BEGIN)).not_valid_after(datetime.fromisoformat(END))

@@ -1,4 +1,4 @@
-"""The default storage: what a claim gets, what goes with it, and that nothing on the host is touched but a machine's own folders."""
+"""The default storage: what a claim gets, what goes with it, and that nothing on the host is touched but a machine's own directories."""
 
 from pathlib import Path
 from typing import Any

@@ -39,11 +39,11 @@ def test_logs_are_spared_unless_they_are_named():
 
 @pytest.fixture
 def file(tmp_path):
-    place = layout.Layout(tmp_path)
-    place.save(spec.plan("some", 1, 0, "v1.34.0"))
-    fault_journal.folder(place).mkdir()
-    place.machine_root("controlplane").mkdir(parents=True)
-    (path := place.machine_root("controlplane") / "log").write_bytes(CONTENT)
+    cluster_dir = layout.Layout(tmp_path)
+    cluster_dir.save(spec.plan("some", 1, 0, "v1.34.0"))
+    fault_journal.folder(cluster_dir).mkdir()
+    cluster_dir.machine_root("controlplane").mkdir(parents=True)
+    (path := cluster_dir.machine_root("controlplane") / "log").write_bytes(CONTENT)
     return path
 
 

@@ -103,7 +103,7 @@ class Faults:
     """Takes the place of `Chaos`: everything hits but `pause`."""
 
     def __init__(self):
-        self.place, self.in_force, self.hit = self, set(), []
+        self.cluster_dir, self.in_force, self.hit = self, set(), []
 
     def is_running(self):
         return True

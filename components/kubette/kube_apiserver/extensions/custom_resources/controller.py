@@ -104,7 +104,7 @@ class Controller:
                 pause_s = min(2 * pause_s, RETRY_S_MAX)
 
     async def _empty(self, crd: Object) -> Condition:
-        """One step towards a definition without objects; answers how things stand."""
+        """One step towards a definition without objects; returns how things stand."""
         versions = self._serving.versions.get(meta.name(crd))
         if versions is None:
             return conditions.OVERLAPPING if self._serving.overlaps(crd) else conditions.NEVER_ESTABLISHED
@@ -126,7 +126,7 @@ class Controller:
         return conditions.DELETION_IN_PROGRESS
 
     async def _delete(self, definition: Definition, objects: list[Object]) -> list[str]:
-        """Answers the first refusals. By UID, so that a server which is late takes nothing from a definition made anew under the same name."""
+        """Returns the first refusals. By UID, so that a server which is late takes nothing from a definition made anew under the same name."""
         refusals: list[str] = []
         pending = iter(objects)
 

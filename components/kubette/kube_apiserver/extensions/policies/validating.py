@@ -1,4 +1,4 @@
-"""ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the answer."""
+"""ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the response."""
 
 import orjson
 

@@ -1,4 +1,4 @@
-"""The plugin ImagePolicyWebhook: a backend says which images pods may have, and its answers are remembered for a while."""
+"""The plugin ImagePolicyWebhook: a backend says which images pods may have, and its responses are remembered for a while."""
 
 import asyncio
 import urllib.parse

@@ -1,4 +1,4 @@
-"""Pure: trust bundles: the certificates of authorities, for everybody to read. One that belongs to a signer has that in its name."""
+"""Pure: trust bundles: the certificates of CAs, for everybody to read. One that belongs to a signer has that in its name."""
 
 import re
 from typing import Any

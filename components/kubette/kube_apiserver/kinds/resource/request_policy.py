@@ -68,6 +68,6 @@ def _range(bounds: Field, default: Quantity, whole: Quantity) -> Errors:
         why = f"value is not a multiple of a given step ({size}) from ({least})"
         faults += [((one.value - least.value) % size.value != 0, step, one, why) for one in on_steps]
     elif step.is_set:
-        # Upstream divides by it, and gives no answer.
+        # Upstream divides by it, and gives no response.
         faults.append((True, step, quantity.zero(), "must not be zero"))
     return [error for applies, field, shown, why in faults if applies for error in field.showing(str(shown)).invalid(why)]

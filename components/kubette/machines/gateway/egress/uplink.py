@@ -32,7 +32,7 @@ def netlink() -> Iterator[Any]:
 
 
 def reset(pod_network: str) -> None:
-    """Before a carrier begins: no device of an earlier one, and the routes of what never leaves."""
+    """Before a backend starts: no device of an earlier one, and the routes of what never leaves."""
     with netlink() as link:
         for index in link.link_lookup(ifname=DEVICE):
             link.link("del", index=index)

@@ -1,4 +1,4 @@
-"""Makes and removes folders on a machine's disk, from outside the machine.
+"""Makes and removes directories on a machine's disk, from outside the machine.
 
 The machine's root may put links anywhere, also to what is the host's: no part of a path is followed if it is one.
 """
@@ -29,7 +29,7 @@ def make(root: Path, base: str, parts: Sequence[str]) -> None:
 
 
 def remove(root: Path, base: str, parts: Sequence[str]) -> None:
-    """The folder with all that is in it; one that is gone already is no error. Raises OSError."""
+    """The directory with all that is in it; one that is gone already is no error. Raises OSError."""
     *above, last = (*base.strip("/").split("/"), *parts)
     try:
         fd = _descend(root, above, is_made=False)

@@ -1,4 +1,4 @@
-"""Pure: which claims get a volume, what that volume is, when its folder goes, and how a claim grows."""
+"""Pure: which claims get a volume, what that volume is, when its directory goes, and how a claim grows."""
 
 from collections.abc import Iterable
 
@@ -43,7 +43,7 @@ def volume_name(claim: Object) -> str:
 
 
 def path_of(claim: Object, storage_class: Object) -> str:
-    """Where on the machine the claim's folder is. Raises Refused."""
+    """Where on the machine the claim's directory is. Raises Refused."""
     parameters = storage_class.get("parameters") or {}
     wanted = parameters.get("nodePath")
     if wanted and wanted.rstrip("/") != BASE:
@@ -143,7 +143,7 @@ def finalizers(volume: Object) -> list[str]:
 
 
 def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
-    """The node, and the parts of the folder's path below BASE. Raises Refused for a path that no volume of ours has: a person may have written it."""
+    """The node, and the parts of the directory's path below BASE. Raises Refused for a path that no volume of ours has: a person may have written it."""
     source = volume["spec"].get("hostPath") or volume["spec"].get("local") or {}
     path = str(source.get("path") or "")
     node = _node_of(volume)
@@ -189,7 +189,7 @@ def growing(claim: Object, now: str) -> Object:
 
 
 def grown(claim: Object) -> Object:
-    """The claim's status afterwards. A folder has no file system of its own: nothing is left to be done on the node."""
+    """The claim's status afterwards. A directory has no file system of its own: nothing is left to be done on the node."""
     status = dict(claim.get("status") or {})
     status["capacity"] = {**(status.get("capacity") or {}), "storage": requested(claim)}
     status["conditions"] = _others(status)

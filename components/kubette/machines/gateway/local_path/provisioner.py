@@ -1,4 +1,4 @@
-"""Does what `plan.py` decides: folders on the machines' disks, PersistentVolumes in the API (upstream: sig-storage-lib-external-provisioner, external-resizer)."""
+"""Does what `plan.py` decides: directories on the machines' disks, PersistentVolumes in the API (upstream: sig-storage-lib-external-provisioner, external-resizer)."""
 
 import asyncio
 import uuid
@@ -25,9 +25,9 @@ _VOLUME = "volume:"
 class Provisioner:
     """One for each connection to the API; it keeps nothing that the API and the disks do not know."""
 
-    def __init__(self, client: Client, place: layout.Layout, cluster: spec.Cluster) -> None:
+    def __init__(self, client: Client, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
         self._client = client
-        self._layout = place
+        self._layout = cluster_dir
         self._cluster = cluster
         # As the names of upstream's pods go: provisioner, host, and one for this run.
         self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")

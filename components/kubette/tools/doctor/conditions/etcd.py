@@ -153,7 +153,7 @@ def even(facts: Facts) -> Iterator[Seen]:
 
 
 def data_dir(facts: Facts) -> Iterator[Seen]:
-    """The folder etcd is started with, as its machine has it."""
+    """The directory etcd is started with, as its machine has it."""
     for machine in facts.powered:
         flags = machine.flags("etcd")
         path = _host_path(machine, flags.get("data-dir", ""))

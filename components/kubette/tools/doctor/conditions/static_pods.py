@@ -127,7 +127,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
 
 
 def host_path_missing(facts: Facts) -> Iterator[Seen]:
-    """A flag's folder that no volume of the pod brings into the container."""
+    """A flag's directory that no volume of the pod brings into the container."""
     for machine in _kubeadm_control_planes(facts):
         for manifest in machine.manifests:
             component = manifest.path.rpartition("/")[2].removesuffix(".yaml")

@@ -1,6 +1,6 @@
-"""Doors: sockets of the supervisor's that lie in /run/kubette of every machine, for its root alone.
+"""The supervisor's sockets in /run/kubette of every machine, for its root alone.
 
-Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody knocks.
+Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody connects.
 """
 
 import os

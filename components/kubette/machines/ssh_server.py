@@ -1,4 +1,4 @@
-"""What answers `ssh node01` on a machine: the supervisor's side of the door between the machines of one cluster.
+"""What answers `ssh node01` on a machine: the supervisor's side of ssh between the machines of one cluster.
 
 A socket of the supervisor's lies on every machine, for its root alone. Who connects hands over standard streams and a command; a child of the
 supervisor enters the other machine with them, as `kubette ssh` does from the host, and answers the command's exit status. No key is needed: whoever is root of

@@ -1,11 +1,11 @@
-"""A machine's side of the socket at which the host pulls images (`door.py`)."""
+"""A machine's side of the socket at which the host pulls images (`store_protocol.py`)."""
 
 import asyncio
 import contextlib
 import json
 from typing import Any
 
-from kubette.oci import door, errors, hosts, network
+from kubette.oci import errors, hosts, network, store_protocol
 from kubette.oci.reference import Reference
 
 _ANSWER_BYTES_MAX = 4 << 20
@@ -13,7 +13,7 @@ _QUESTION_TIMEOUT_S = 60.0
 _KINDS = (errors.NotFound, errors.Denied, errors.Unreachable, errors.Offline, errors.NoRoute, errors.Silent)
 
 
-async def ask(request: dict[str, Any], socket: str = door.SOCKET) -> Any:
+async def ask(request: dict[str, Any], socket: str = store_protocol.SOCKET) -> Any:
     """Return the host's answer. Raises ImageError, and Offline outside of a kubette machine."""
     try:
         reader, writer = await asyncio.open_unix_connection(socket, limit=_ANSWER_BYTES_MAX)
@@ -38,7 +38,7 @@ async def why_stand_in(image: Reference | None = None) -> str:
     """
     try:
         known = hosts.configured(image.registry, hosts.FOLDERS) if image else []
-        urls = [host.url for host in known if not host.url.endswith(door.CATALOGUE_PATHS)]
+        urls = [host.url for host in known if not host.url.endswith(store_protocol.CATALOGUE_PATHS)]
         async with asyncio.timeout(_QUESTION_TIMEOUT_S):
             answer = await ask({"method": "why_stand_in", "image": str(image or ""), "urls": urls})
     except errors.Offline:

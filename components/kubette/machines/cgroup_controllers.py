@@ -1,4 +1,4 @@
-"""Control groups with controllers (memory, cpu, …): each machine sees its own part of the host's hierarchies as the whole.
+"""Cgroups with controllers (memory, cpu, …): each machine sees its own part of the host's hierarchies as the whole.
 
 With version 2 that is the machine's group of `cgroups`. With version 1 it is one more group in each hierarchy, under the same name.
 """
@@ -68,7 +68,7 @@ def handed_down(group: Path) -> list[str]:
 
 
 def hand_down(group: Path) -> list[str]:
-    """Version 2: let them have all of this one's. Answers which they have."""
+    """Version 2: let them have all of this one's. Returns which they have."""
     own = (group / "cgroup.controllers").read_text().split()
     for name in own if "memory" in own else ():
         with contextlib.suppress(OSError):

@@ -1,4 +1,4 @@
-"""What answers a machine's runtime when it wants an image (`oci/door.py`), in a child of the supervisor that lives for one request.
+"""What answers a machine's runtime when it wants an image (`oci/store_protocol.py`), in a child of the supervisor that lives for one request.
 
 So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it is over.
 """
@@ -24,18 +24,18 @@ REQUEST_BYTES_MAX = 4 << 20
 SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
 
 
-def answer(connection: socket.socket, place: layout.Layout, cluster: spec.Cluster) -> None:
+def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
     """Serve one request; the process is this function's alone."""
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     with connection.makefile("rb") as lines:
         request = json.loads(lines.readline(REQUEST_BYTES_MAX))
     connection.settimeout(None)
     if request["method"] == "why_stand_in":
-        connection.sendall(json.dumps({"reason": _why_stand_in(place, cluster, request)}).encode() + b"\n")
+        connection.sendall(json.dumps({"reason": _why_stand_in(cluster_dir, cluster, request)}).encode() + b"\n")
         return
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
-    kept = store.Store(place.image_store)
+    kept = store.Store(cluster_dir.image_store)
     pulling = request["method"] == "pull"
     try:
         result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
@@ -54,11 +54,11 @@ def _kind(error: Exception) -> str:
     return next((kind.__name__ for kind in type(error).__mro__ if kind.__module__ == errors.__name__), "")
 
 
-def _why_stand_in(place: layout.Layout, cluster: spec.Cluster, request: dict[str, Any]) -> str:
+def _why_stand_in(cluster_dir: layout.Layout, cluster: spec.Cluster, request: dict[str, Any]) -> str:
     reason = network.why_stand_ins(cluster.offline)
     if reason and request["image"]:
         with contextlib.suppress(errors.ImageError, OSError):
-            if pull.may_be_at_hand(store.Store(place.image_store), reference.parse(request["image"]), request["urls"]):
+            if pull.may_be_at_hand(store.Store(cluster_dir.image_store), reference.parse(request["image"]), request["urls"]):
                 return ""
     return reason
 
